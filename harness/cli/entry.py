@@ -98,7 +98,9 @@ class _ByGoal(WithBriefHelp, click.Group):
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         for goal in GOALS:
             with formatter.section(goal.title):
-                rows = [(f"{one.name:<8}", one.get_short_help_str(formatter.width)) for one in goal.commands]
+                rows = [
+                    (f"{command.name:<8}", command.get_short_help_str(formatter.width)) for command in goal.commands
+                ]
                 formatter.write_dl(rows)
                 for example in goal.examples:
                     formatter.write(f"  $ fencepost {example}\n")

@@ -296,9 +296,11 @@ def _with_preconditions(asked: RunOptions, preconditions: tuple[Precondition, ..
     """Add the unmet preconditions. Raises InputError for one that blocks the migration, unless `are_listed`."""
     if are_listed:
         return asked._replace(preconditions=preconditions)
-    if any(each.blocks for each in preconditions):
-        raise PropertyError(*(each.line for each in preconditions if each.blocks))
-    return asked._replace(preconditions=preconditions, notes=(*asked.notes, *(each.line for each in preconditions)))
+    if any(precondition.blocks for precondition in preconditions):
+        raise PropertyError(*(precondition.line for precondition in preconditions if precondition.blocks))
+    return asked._replace(
+        preconditions=preconditions, notes=(*asked.notes, *(precondition.line for precondition in preconditions))
+    )
 
 
 def _with_weakest_topic(asked: RunOptions) -> RunOptions:

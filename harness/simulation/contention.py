@@ -43,7 +43,7 @@ class Contention:
         """Return bursts of concurrent operations on a few objects, some of which these faults hit."""
         rng, timing = self._rng, self._timing
         attacked = [fault.target["partition"] for fault in faults if "partition" in fault.target]
-        operations = [self._objects.creation(one, 1) | Op(at_us=self._from_us, client=0) for one in _TOPICS]
+        operations = [self._objects.creation(topic, 1) | Op(at_us=self._from_us, client=0) for topic in _TOPICS]
         for _ in range(rng.between(2, 4)):
             partition = rng.choice(rng.choice((attacked or timing.partitions, timing.partitions)))
             contested = self.in_metadata() if rng.chance(2, 5) else self.in_partition(partition)

@@ -28,8 +28,8 @@ def with_final_reads(workload: Operations, clients: int, times: Phases) -> Opera
     for group, partitions in _unread_offsets(workload, sizes).items():
         reads.append(Op("final-offsets", group=group, partitions=sorted(partitions)))
     added = [
-        Op(at_us=times.final_us, client=place % clients) | each | Op(quiet="service")
-        for place, each in enumerate(reads)
+        Op(at_us=times.final_us, client=position % clients) | read | Op(quiet="service")
+        for position, read in enumerate(reads)
     ]
     return sorted([*workload, *added], key=attrgetter("at_us"))
 

@@ -34,11 +34,11 @@ def framed_from(created_us: int, workload: Sequence[Op], topics: Sequence[str], 
     before = topic_creations(topics, created_us, factor, spec.topic_config)
     clients = spec.shape.clients
     after = [*late_writes(topics, clients, times), *final_reads(topics, (), clients, times)]
-    client_of_transactional_id = {each.key: each.client for each in workload if each.f == "txn"}
+    client_of_transactional_id = {operation.key: operation.client for operation in workload if operation.f == "txn"}
     if client_of_transactional_id:
         # After the recovery, a new producer of each id commits once, which also ends a transaction left open. Then the
         # topics are read at read_committed, and so are the offsets of the workers, which have an `output` topic.
-        groups = list(dict.fromkeys(each.group for each in workload if each.output))
+        groups = list(dict.fromkeys(operation.group for operation in workload if operation.output))
         at_us = max(services_us(times), *(operation.at_us for operation in workload))
         for key, client in client_of_transactional_id.items():
             after += service_transaction(key, client, at_us, topics[0], 0)

@@ -131,7 +131,7 @@ class _MemberLives:
         return self._rng.choice(self._members_of(client))
 
     def _members_of(self, client: int) -> list[int]:
-        return [one for one in range(self._clients) if membership(one).group == membership(client).group]
+        return [number for number in range(self._clients) if membership(number).group == membership(client).group]
 
     def _topics(self) -> list[str]:
         return sorted(self._rng.sample((*TOPICS, *EXTRA_TOPICS), self._rng.between(1, 4)))

@@ -135,15 +135,15 @@ def _busy_partitions(plain: Operations) -> list[tuple[str, int]]:
 def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
     """Return the operations without `number` of those in `_THINNED`, but with at least three quarters of them."""
     places = [
-        place
-        for place, operation in enumerate(plain)
+        position
+        for position, operation in enumerate(plain)
         if operation.f in _THINNED
         and _is_in_fault_phase(operation, times)
         # Keep the rare ones: those that restart a client, stall it, or have several batches in flight.
         and not (operation.restart or operation.busy_us is not None or operation.batches > 1)
     ]
     dropped = set(rng.sample(places, min(number, len(places) // 4)))
-    return [operation for place, operation in enumerate(plain) if place not in dropped]
+    return [operation for position, operation in enumerate(plain) if position not in dropped]
 
 
 def _reads_of(write: Op, rng: Stream) -> Operations:
@@ -210,8 +210,8 @@ def generate_client_settings(rng: Stream, clients: int, times: Phases) -> Operat
         for _ in range(_CHANGES)
     ]
     operations = []
-    for place, (at_us, entity, name, is_set) in enumerate([*first, *later]):
-        value = str(1_000_000 + place) if is_set else None
+    for position, (at_us, entity, name, is_set) in enumerate([*first, *later]):
+        value = str(1_000_000 + position) if is_set else None
         operations.append(
             Op("alter-client", at_us=at_us, client=rng.below(clients), key=entity, name=name, value=value)
         )

@@ -110,7 +110,9 @@ class Objects:
             write | Op(idempotent=False),
             write | Op(idempotent=False, acks=rng.choice((0, 1))),
             read,
-            rng.choice([*(read | Op(timestamp=one) for one in TIMESTAMPS), read | Op(ago_us=rng.below(unique))]),
+            rng.choice(
+                [*(read | Op(timestamp=timestamp) for timestamp in TIMESTAMPS), read | Op(ago_us=rng.below(unique))]
+            ),
             Op("delete-records") | place | Op(offset=rng.choice((-1, rng.below(4), rng.below(16)))),
         ]
 

@@ -393,7 +393,9 @@ def forced_in_header(faults: Sequence[Fault]) -> Header:
         beyond=sorted({fault.kind for fault in faults if fault.beyond}),
         scheduled_faults=len(faults),
         until_points=[
-            (place, fault.until.point) for place, fault in enumerate(faults) if fault.until and not fault.is_generated
+            (position, fault.until.point)
+            for position, fault in enumerate(faults)
+            if fault.until and not fault.is_generated
         ],
-        requested_faults=[place for place, fault in enumerate(faults) if fault.is_required],
+        requested_faults=[position for position, fault in enumerate(faults) if fault.is_required],
     )

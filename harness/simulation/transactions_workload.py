@@ -154,7 +154,9 @@ def committed_reads(topics: tuple[str, ...], groups: list[str], clients: int, at
         ),
         *(Op("final-offsets", group=group, partitions=partitions_of(topics)) for group in groups),
     ]
-    return [Op(at_us=at_us, client=place % clients) | read | Op(quiet="service") for place, read in enumerate(reads)]
+    return [
+        Op(at_us=at_us, client=position % clients) | read | Op(quiet="service") for position, read in enumerate(reads)
+    ]
 
 
 class _Generator:

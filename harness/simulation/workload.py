@@ -172,7 +172,7 @@ def keeping_placement(
             # Take the first broker of each rack, then the second of each, and so on. The wanted ones come first.
             brokers = list(dict.fromkeys([*wanted, *shape.broker_ids()]))
             names = [racks.get(broker) for broker in brokers]
-            place_in_rack = {broker: names[:place].count(names[place]) for place, broker in enumerate(brokers)}
+            place_in_rack = {broker: names[:position].count(names[position]) for position, broker in enumerate(brokers)}
             kept.append(operation | Op(replicas=sorted(brokers, key=place_in_rack.__getitem__)[: len(wanted)]))
     return kept
 
@@ -182,15 +182,17 @@ def topic_creations(
 ) -> Operations:
     """Return operations in which client 0 creates the topics. It retries each until the topic exists."""
     creations = (new_topic(topic, PARTITIONS, replication_factor, topic_config) for topic in topics)
-    return [Op(at_us=at_us + place, client=0) | creation | Op(retry=True) for place, creation in enumerate(creations)]
+    return [
+        Op(at_us=at_us + position, client=0) | creation | Op(retry=True) for position, creation in enumerate(creations)
+    ]
 
 
 def late_writes(topics: Sequence[str], clients: int, times: Phases) -> Operations:
     """Return one write to every partition, late in the recovery period. A healthy cluster must acknowledge them."""
     at_us = times.heal_us + (times.final_us - times.heal_us) * 3 // 4
     return [
-        one_write(at_us, place % clients, *partition) | _SERVICE
-        for place, partition in enumerate(partitions_of(topics))
+        one_write(at_us, position % clients, *partition) | _SERVICE
+        for position, partition in enumerate(partitions_of(topics))
     ]
 
 
@@ -251,7 +253,9 @@ def final_reads(topics: Sequence[str], extra_topics: Sequence[str], clients: int
         *groups,
         *(Op("final-read", topic=topic, partition=index) for topic, index in partitions_of(extra_topics)),
     ]
-    return [Op(at_us=times.final_us, client=place % clients) | read | _SERVICE for place, read in enumerate(reads)]
+    return [
+        Op(at_us=times.final_us, client=position % clients) | read | _SERVICE for position, read in enumerate(reads)
+    ]
 
 
 def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
@@ -325,7 +329,7 @@ class _WorkloadGenerator:
     def preparations(self, at_us: int) -> Operations:
         """Return the creation of the topics, then of the ACLs that allow access. Each is retried until it succeeds."""
         creations = topic_creations(TOPICS, at_us, self._factor, self._topic_config)
-        creations += [allow_all(at_us + len(TOPICS) + place, key) for place, key in enumerate(self._opened)]
+        creations += [allow_all(at_us + len(TOPICS) + position, key) for position, key in enumerate(self._opened)]
         return [creation | Op(repeat_until_us=services_us(self._times)) for creation in creations]
 
     def denial_deletions(self, at_us: int) -> Operations:

@@ -323,7 +323,7 @@ def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Tr
     if on is not None and on["role"] in ("here", "peer"):
         raise FaultError(f"{inside}: on: {on['role']} is not known before the point is reached; use another target")
     peers = data.get("peers")
-    if peers is not None and not (isinstance(peers, list) and peers and all(type(one) is int for one in peers)):
+    if peers is not None and not (isinstance(peers, list) and peers and all(type(peer) is int for peer in peers)):
         raise FaultError(f"{inside}: peers must be a list of node ids, such as [1001], not {peers!r:.60}")
     return Trigger(
         data["point"],

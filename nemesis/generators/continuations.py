@@ -77,7 +77,9 @@ def _moment(context: Context, around: HandoverContext, moments: Sequence[Moment]
         weight = 6 if point.removeprefix(SENT) in context.group.messages else 1
         weighted.append((same, weight * 3 if len(same) <= _MOST_IF_SPECIAL else weight))
     occurrences = context.rng.weighted(weighted)
-    chosen: Moment = context.rng.weighted([(one, 3 if one.node in around.nodes else 1) for one in occurrences])
+    chosen: Moment = context.rng.weighted(
+        [(occurrence, 3 if occurrence.node in around.nodes else 1) for occurrence in occurrences]
+    )
     return chosen
 
 

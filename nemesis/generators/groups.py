@@ -128,7 +128,7 @@ def _weighted(*messages: str) -> tuple[str, ...]:
 
 def _home(timing: FaultTiming, partition: str, topic: str) -> str:
     """Return the partition of a coordinator's topic that stands for `partition`."""
-    homes = [each for each in timing.partitions if each.startswith(topic)] or [partition]
+    homes = [partition for partition in timing.partitions if partition.startswith(topic)] or [partition]
     return homes[timing.partitions.index(partition) % len(homes)] if partition in timing.partitions else homes[0]
 
 
@@ -262,7 +262,9 @@ def members(timing: FaultTiming, partition: str) -> Group:
         return replace(
             group,
             steps=(*steps, "observed:group-generation"),
-            messages=tuple(one for one in group.messages if one.startswith(("Join", "Sync", "OffsetCommit"))),
+            messages=tuple(
+                message for message in group.messages if message.startswith(("Join", "Sync", "OffsetCommit"))
+            ),
         )
     return replace(
         group,

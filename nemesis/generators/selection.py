@@ -159,7 +159,7 @@ def generate_schedule(
         rng = streams("named faults")
         faults += _swarm_of(rng, timing, named).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
         faults += episodes_of_missing(rng, timing, named_kinds(named), faults)
-    return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(without_dangling(faults))])
+    return sorted_by_time([replace(fault, draws=position) for position, fault in enumerate(without_dangling(faults))])
 
 
 def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault]:

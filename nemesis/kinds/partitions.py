@@ -181,10 +181,10 @@ class MajoritiesRing(WholeClusterKind):
         reach = (count // 2 + count % 2) // 2
         seen = {*range(1, reach + 1), *([count // 2] if count % 4 == 2 else [])}
         return [
-            (nodes[one], nodes[two])
-            for one in range(count)
+            (nodes[number], nodes[two])
+            for number in range(count)
             for two in range(count)
-            if one != two and min((one - two) % count, (two - one) % count) not in seen
+            if number != two and min((number - two) % count, (two - number) % count) not in seen
         ]
 
 
@@ -232,4 +232,4 @@ def links_between(nodes: Sequence[int], others: Sequence[int], inward: bool, out
 
 def _halves(nodes: Sequence[int]) -> list[Link]:
     middle = len(nodes) // 2
-    return [link for one in nodes[:middle] for two in nodes[middle:] for link in ((one, two), (two, one))]
+    return [link for node in nodes[:middle] for two in nodes[middle:] for link in ((node, two), (two, node))]

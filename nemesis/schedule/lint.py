@@ -68,7 +68,7 @@ def _too_late(fault: Fault, end_us: int) -> str | None:
 def _unresolved_reference(index: int, faults: Sequence[Fault]) -> str | None:
     """Return the problem if `previous`, `struck` or `by` refers to a fault that cannot have hit a node yet."""
     fault = faults[index]
-    places = {other.name: place for place, other in enumerate(faults) if other.name is not None}
+    places = {other.name: position for position, other in enumerate(faults) if other.name is not None}
     for name, target in targets_of(fault):
         if target["role"] == "previous" and not any(_may_precede(place, index, faults) for place in range(len(faults))):
             return f"{name}: previous is the node that the last fault hit, but no fault before this one has a target"
@@ -169,18 +169,18 @@ def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
     fault = faults[index]
     if fault.at_us is None or not isinstance(KINDS[fault.kind], ProcessKind) or fault.target["role"] != "node":
         return None
-    for place, other in enumerate(faults):
+    for position, other in enumerate(faults):
         is_certain = has_trait(other.kind, Trait.KILLS_PROCESS) and (
             other.asked or not has_trait(other.kind, Trait.WIPES_DISK)
         )
-        if not is_certain or other.at_us is None or other.target.get("id") != fault.target["id"] or place == index:
+        if not is_certain or other.at_us is None or other.target.get("id") != fault.target["id"] or position == index:
             continue
         ends_us = None if other.remains else other.at_us + other.duration_us
-        begun = (other.at_us, place) < (fault.at_us, index)
+        begun = (other.at_us, position) < (fault.at_us, index)
         if begun and (ends_us is None or fault.at_us < ends_us or fault.at_us == other.at_us):
             until = "permanently" if ends_us is None else f"until {duration(ends_us)}"
             return (
-                f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {place}, "
+                f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {position}, "
                 f"{other.kind} at {duration(other.at_us)}, which keeps it down {until}"
             )
     return None

@@ -63,7 +63,7 @@ def deposed_by_election(rng: RandomSource, timing: FaultTiming, partition: str, 
     turn_us = rng.between(timing.replica_lag_us // 6, timing.replica_lag_us // 3)
     return [
         Fault("cut-roles", turn_us * 2, at_us, None, leader_of(partition), others="brokers"),
-        *(Fault("reassign-partition", 0, at_us, None, {}, partition=each) for each in timing.partitions),
+        *(Fault("reassign-partition", 0, at_us, None, {}, partition=partition) for partition in timing.partitions),
         *_preferred_elections(timing, at_us + turn_us),
     ]
 

@@ -124,11 +124,13 @@ def change_while_leaderless(rng: RandomSource, timing: FaultTiming, partition: s
     """
     step_us = timing.session_timeout_us * 3 // 2
     kind = rng.choice(("shutdown", "kill"))
-    partition = rng.choice([each for each in timing.partitions if not each.startswith("__")] or [partition])
+    partition = rng.choice(
+        [partition for partition in timing.partitions if not partition.startswith("__")] or [partition]
+    )
     return [
         *(
-            Fault(kind, step_us * steps, at_us + place * step_us, None, leader_of(partition))
-            for place, steps in enumerate((3, 4, 3))
+            Fault(kind, step_us * steps, at_us + position * step_us, None, leader_of(partition))
+            for position, steps in enumerate((3, 4, 3))
         ),
         Fault(
             "alter-config",

@@ -41,7 +41,7 @@ def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming,
         stop_us = begin_us + behind_us * 3 // 4
         outage.append(Fault("lose-store-answers", outage_us - stop_us, stop_us))
     later = faults_after(faults, end_us, named)
-    return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate([*outage, *later])])
+    return sorted_by_time([replace(fault, draws=position) for position, fault in enumerate([*outage, *later])])
 
 
 def faults_after(faults: Sequence[Fault], at_us: int, named: Collection[str]) -> list[Fault]:

@@ -58,8 +58,8 @@ def prepared(feed: Feed, deployment: Deployment, registry: Registry, variables: 
     with inside(f"feed.{feed.topic}"):
         if feed.command is not None:
             feed = replace(feed, samples=_samples_from_command(feed, variables, deployment.timeout_us / 1_000_000))
-        schemas = [one for one in deployment.schemas if one.topic == feed.topic and feed.endpoint is None]
-        encoders = {one.part: registry.encoder(one) for one in schemas}
+        schemas = [schema for schema in deployment.schemas if schema.topic == feed.topic and feed.endpoint is None]
+        encoders = {schema.part: registry.encoder(schema) for schema in schemas}
         place = _id_place(feed, deployment.expected)
         feed = replace(feed, encoders=encoders, id_places=feed.samples.with_copies(place) if place else ())
         feed = with_renewal(feed)
@@ -167,7 +167,7 @@ def _id_place(feed: Feed, expected: Expectations) -> IdPlace | None:
     """
     if feed.endpoint is not None:
         template = feed.endpoint.id if isinstance(feed.endpoint.id, Template) else None
-    elif expected.needs_baseline or not any(feed.topic in one.inputs for one in expected.pipelines):
+    elif expected.needs_baseline or not any(feed.topic in pipeline.inputs for pipeline in expected.pipelines):
         return None  # no check follows the ids of this topic
     else:
         place = read_place(expected.topic_keys.get(feed.topic, expected.key))

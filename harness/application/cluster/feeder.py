@@ -33,7 +33,7 @@ FEED_US, _AFTER_RECOVERY_US = 20_000_000, 5_000_000
 
 def least_us(feeds: Sequence[Feed]) -> int:
     """Return how long feeds write without a duration and without faults. One that does not repeat writes all."""
-    lengths_us = (FEED_US if one.repeats else math.ceil(len(one.samples) / one.per_second * 1e6) for one in feeds)
+    lengths_us = (FEED_US if feed.repeats else math.ceil(len(feed.samples) / feed.per_second * 1e6) for feed in feeds)
     return max(lengths_us, default=FEED_US)
 
 
@@ -144,9 +144,11 @@ class Feeder:
                     held_us = self._elapsed_us() - fed_us
                 continue
             # Each feed has its own range of record ids. `feed.due` counts its records up to a position.
-            for place, feed in enumerate(self._feeds, 1):
+            for position, feed in enumerate(self._feeds, 1):
                 try:
-                    self._write(feed, range(place * ID_STEP + feed.due(before_us), place * ID_STEP + feed.due(fed_us)))
+                    self._write(
+                        feed, range(position * ID_STEP + feed.due(before_us), position * ID_STEP + feed.due(fed_us))
+                    )
                 except (InputError, PayloadError) as error:
                     where = f"a record for {feed.topic}: " if isinstance(error, PayloadError) else ""
                     self.failure = None if self._is_over.is_set() else f"--feed: {where}{error}"

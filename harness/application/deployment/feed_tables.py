@@ -119,7 +119,7 @@ def _feed(name: str, keys: Mapping[str, Any], folder: Path) -> Feed:
         elif "headers" in keys:
             feed = replace(feed, headers=tuple((name, Template(text)) for name, text in keys["headers"].items()))
     if not has_samples:
-        if "unique" in keys or "repeat" in keys or any(one.fields for one in feed.templates):
+        if "unique" in keys or "repeat" in keys or any(template.fields for template in feed.templates):
             raise InputError("unique, repeat and ${.FIELD} need samples; add file or command")
         return feed
     feed = replace(feed, takes_records=keys.keys().isdisjoint({"value", "url"}))

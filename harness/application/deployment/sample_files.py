@@ -121,7 +121,7 @@ def _table(text: str, delimiters: str) -> Samples:
 
 def _whole_records(documents: Sequence[str]) -> Samples | None:
     """Return the records, or None if all documents are values."""
-    are_records = [one[0] == "{" and _is_record(json.loads(as_valid_json(one))) for one in documents]
+    are_records = [document[0] == "{" and _is_record(json.loads(as_valid_json(document))) for document in documents]
     if not any(are_records):
         return None
     if not all(are_records):

@@ -113,7 +113,7 @@ class Samples:
         They must do so in all samples, because a customer or a version may equal an id by chance. If there is only one
         id, the name of a header decides.
         """
-        first = [one for one in self.items[:COMPARED_SAMPLES] if one.key or one.headers]
+        first = [item for item in self.items[:COMPARED_SAMPLES] if item.key or item.headers]
         ids = [one.id_at(place) for one in first]
         names = dict.fromkeys(name for one in first[:1] for name, _ in one.headers)
         likely = [name for name in names if len(set(ids)) > 1 or name.lower().endswith(("id", "key"))]

@@ -143,7 +143,7 @@ def _listed(text: str) -> list[str]:
 
 
 def _note_copies(stage: BuildStage, context: Path, paths: list[str]) -> None:
-    for pattern in [one.lstrip("/") for one in paths[:-1] if "\0" not in one]:
+    for pattern in [path.lstrip("/") for path in paths[:-1] if "\0" not in path]:
         for source in (context / name for name in sorted(glob.glob(pattern, root_dir=context))):
             is_into_folder = paths[-1].endswith(("/", ".")) or stage.inside(paths[-1]) == stage.workdir
             stage.copies[

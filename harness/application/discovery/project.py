@@ -43,7 +43,7 @@ class Project:
     left_out: dict[str, str]
 
     def having(self, *roles: Role) -> list[Container]:
-        return [one for one in self.containers if one.role in roles]
+        return [container for container in self.containers if container.role in roles]
 
 
 def read_project(files: Sequence[Path] = (), names: Sequence[str] = (), has_command: bool = False) -> Project:

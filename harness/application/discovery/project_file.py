@@ -74,7 +74,9 @@ class Draft:
         self.topics = dict.fromkeys(named, max(2, *self._instances.values())) | project.topics
         self.pipelines = {name: one for name, own in self.services.items() if (one := self._pipeline_of(own))}
         self._served = self._takers_of_requests()
-        for name in [name for name, one in self.pipelines.items() if not one.inputs and [name] != self._served]:
+        for name in [
+            name for name, pipeline in self.pipelines.items() if not pipeline.inputs and [name] != self._served
+        ]:
             del self.pipelines[name]
         self._feed_lines = [] if has_candidates and self._served and given == GivenInput() else list(self._feeds())
 
@@ -112,7 +114,7 @@ class Draft:
             yield from ("", comment("Left out:"), *(comment(f"  {line}") for line in self.omissions))
 
     def _fixed_port(self, key: str, servers: Sequence[Container]) -> dict[str, int]:
-        ports = (own.fixed_port(one) for one in servers for own in self.services.values())
+        ports = (own.fixed_port(server) for server in servers for own in self.services.values())
         return {key: port} if (port := next(filter(None, ports), None)) else {}
 
     def _pipeline_of(self, own: Wiring) -> Pipeline | None:
@@ -130,7 +132,7 @@ class Draft:
         is_consumer = bool(inputs) or any("GROUP" in name.upper() for name in own.container.stage.environment)
         if own.port and not is_consumer:
             return Pipeline((), (named[0][1],))
-        has_store = any(_uses(own, one) for one in self.dependencies)
+        has_store = any(_uses(own, dependency) for dependency in self.dependencies)
         return Pipeline((named[0][1],), ()) if has_store and not outputs else None
 
     def _takers_of_requests(self) -> list[str]:
@@ -142,16 +144,16 @@ class Draft:
                 for name, own in self.services.items()
                 if any(f":{port}/" in f"{url}/" for port in own.container.published)
             ]
-            or [name for name, one in self.pipelines.items() if not one.inputs]
+            or [name for name, pipeline in self.pipelines.items() if not pipeline.inputs]
             or [name for name, own in self.services.items() if own.port and name not in self.pipelines]
             or list(self.services if url else ())
         )
 
     def _feeds(self) -> Iterator[str]:
         feed = self._given.feed or _ASKED_RECORD
-        written = {topic for one in self.pipelines.values() for topic in one.outputs}
+        written = {topic for pipeline in self.pipelines.values() for topic in pipeline.outputs}
         for topic in dict.fromkeys(
-            topic for one in self.pipelines.values() for topic in one.inputs if topic not in written
+            topic for pipeline in self.pipelines.values() for topic in pipeline.inputs if topic not in written
         ):
             yield from feed_table(replace(feed, topic=topic), None)
         feed = self._given.feed or _ASKED_REQUEST

@@ -93,10 +93,10 @@ class Wiring:
         self.port = next(iter(own.ports), None)
         pairs = [
             *own.definition.scope.values.items(),
-            *(pair for one in project.containers for pair in one.stage.environment.items()),
+            *(pair for container in project.containers for pair in container.stage.environment.items()),
         ]
         # A password such as `postgres` is also the name of a user or a host, and those must be written.
-        public = {"postgres", "postgresql", *(name for one in project.containers for name in one.hosts)}
+        public = {"postgres", "postgresql", *(name for container in project.containers for name in container.hosts)}
         public.update(
             value for name, value in pairs if re.fullmatch("POSTGRES(?:QL)?_(?:USER|USERNAME|DB|DATABASE)", name)
         )
@@ -112,7 +112,7 @@ class Wiring:
         #: Containers can all have one port, but processes cannot.
         self._moved_port: dict[str, str] = {}
         rivals = [one for one in project.having(Role.SERVICE) if self.port in one.ports]
-        if sum(one.definition.replicas for one in rivals) > 1 and self._can_redirect:
+        if sum(rival.definition.replicas for rival in rivals) > 1 and self._can_redirect:
             self._moved_port, self.port = {f"localhost:{self.port}": "{port}"}, "{port}"
 
     @property
@@ -178,11 +178,13 @@ class Wiring:
         servers = self._project.having(Role.REGISTRY, Role.POSTGRESQL, Role.REDIS)
         if self.container.is_on_host:
             servers += self._project.having(Role.BROKER)
-            return {f"localhost:{port}": f"{{{placeholder_of(one)}}}" for one in servers for port in one.published}
+            return {
+                f"localhost:{port}": f"{{{placeholder_of(server)}}}" for server in servers for port in server.published
+            }
         variables = self.container.stage.environment.items()
         named = {*self.container.definition.needs, *(value for name, value in variables if HOST_NAME.fullmatch(name))}
         needed = [one for one in (*servers, *self._project.having(Role.OTHER)) if named.intersection(one.hosts)]
-        if all(one.role is not Role.BROKER for one in self.servers):
+        if all(server.role is not Role.BROKER for server in self.servers):
             needed += self._project.having(Role.BROKER)
         return self._moved_port | {
             f"{host}:{port}": f"{{{placeholder_of(one)}}}"
@@ -298,7 +300,11 @@ class Wiring:
         return None
 
     def _others(self) -> list[Container]:
-        return [one for one in self._project.containers if one.role not in (Role.SERVICE, Role.JOB, Role.KAFKA_TOOL)]
+        return [
+            container
+            for container in self._project.containers
+            if container.role not in (Role.SERVICE, Role.JOB, Role.KAFKA_TOOL)
+        ]
 
     def _wired(self, text: str) -> str:
         """Replace the addresses of the other containers. The servers of a run need no password."""
@@ -323,7 +329,7 @@ class Wiring:
         where = "" if container.is_on_host else " outside its container"
         question = f"{MARK}Which command starts {container.name}{where}?"
         plain = _line_of(container.stage.words)
-        missing = [one for one in words_of(plain) if _PROGRAM_FILE.fullmatch(one) and not self._exists(one)]
+        missing = [word for word in words_of(plain) if _PROGRAM_FILE.fullmatch(word) and not self._exists(word)]
         line = self._with_marks(
             _line_of(container.templates.words), container.definition.scope.values, self._rewired_line
         )

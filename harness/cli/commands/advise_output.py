@@ -97,7 +97,7 @@ class Answer:
         lines += [("warning", text) for text in summary.warnings]
         edits = [("", edit.words) for edit in self.remedies.patch.edits]
         places = [Section("Where to make the changes", lines=edits)] if edits else []
-        steps = [(f"{place}.", f"{step.text} ({step.flaw})") for place, step in enumerate(self.remedies.order, 1)]
+        steps = [(f"{position}.", f"{step.text} ({step.flaw})") for position, step in enumerate(self.remedies.order, 1)]
         order = [Section("The safe order of the changes", lines=steps)] if steps else []
         example, left_out = self.advice.example, self.advice.left_out
         lines += [("left out", ", ".join(left_out))] if left_out else []
@@ -155,7 +155,9 @@ def as_shown(answer: Answer) -> ClusterUnderTest:
     return replace(
         cluster,
         times_divided_by=1,
-        settings=tuple(one for one in cluster.settings if one.name not in unused and one.source != OWN_PRODUCERS),
+        settings=tuple(
+            setting for setting in cluster.settings if setting.name not in unused and setting.source != OWN_PRODUCERS
+        ),
         surprises=tuple(line for line in cluster.surprises if not (unused and isinstance(line, AboutDefaultReplicas))),
     )
 

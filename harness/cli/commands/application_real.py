@@ -37,7 +37,7 @@ def on_real_kafka(plan: Plan, options: ApplicationOptions) -> Plan:
     # Check the faults that the user asked for: the kinds in --faults (`draw_from`), and the faults of schedule files.
     # One that was generated for an earlier run is no reason to refuse.
     named = [Fault(kind, duration_us=0) for kind in map(str.strip, plan.draw_from.split(",")) if kind in KINDS]
-    listed = [one for schedule in options.schedules for one in schedule.faults if isinstance(one, Fault)]
+    listed = [fault for schedule in options.schedules for fault in schedule.faults if isinstance(fault, Fault)]
     if why := why_needs_model([*named, *(fault for fault in listed if not fault.is_generated)]):
         raise InputError(f"--real-kafka: {why}; leave one of them out")
     return replace(

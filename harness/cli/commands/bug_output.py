@@ -91,7 +91,7 @@ def progress_callback(
     watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float
 ) -> Callable[[KnownBug], CampaignListener]:
     """Return the function to call when the search for a bug begins. It returns the campaign's progress callback."""
-    places = {bug.bug_id: place for place, bug in enumerate(bugs, 1)}
+    places = {bug.bug_id: position for position, bug in enumerate(bugs, 1)}
 
     def searching(bug: KnownBug) -> CampaignListener:
         watch.begin(f"{places[bug.bug_id]}/{len(bugs)} {bug.bug_id}", "runs", limit_s=budget_s)
@@ -107,28 +107,28 @@ def print_hunted(hunted: Sequence[BugSearchResult], requested: int, interrupted:
     """
     middle = medians(hunted)
     if as_json:
-        print_json({"bugs": [one.to_data() for one in hunted], "medians": middle, "interrupted": interrupted})
+        print_json({"bugs": [search.to_data() for search in hunted], "medians": middle, "interrupted": interrupted})
         return
-    has_shrunk = any(one.shrunk is not None for one in hunted)
+    has_shrunk = any(search.shrunk is not None for search in hunted)
     page = Printer()
     _print_table(page, hunted, has_shrunk)
     for one in hunted:
         if one.bug.needs:
             page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
     if middle is not None and len(hunted) > 1:
-        page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
+        page.line(f"found {sum(search.rule is not None for search in hunted)} of {count(len(hunted), 'bug')}")
         if has_shrunk:
             more = f"{middle['faults']:g} faults and {middle['operations']:g} operations after shrinking"
         else:
             more = f"in {middle['cpu_seconds']:.1f} s of CPU time"
         page.line(f"median: {middle['runs']:g} runs to find, {more}")
-    _print_stored(page, [one.run_directory for one in hunted if one.run_directory is not None])
+    _print_stored(page, [search.run_directory for search in hunted if search.run_directory is not None])
     if interrupted:
         page.line(f"ended early: interrupted at {len(hunted)} of {count(requested, 'bug')}", style="yellow")
 
 
 def _print_table(page: Printer, hunted: Sequence[BugSearchResult], has_shrunk: bool) -> None:
-    has_several_searches = any(len(one.searches) > 1 for one in hunted)
+    has_several_searches = any(len(search.searches) > 1 for search in hunted)
     columns = list(_COLUMNS)
     if has_several_searches:
         columns.append("each search")

@@ -57,7 +57,7 @@ def print_result(data: dict[str, Any], explain: bool) -> None:
 
 def _first_findings(lines: list[str]) -> list[str]:
     """Return the first findings, each with the indented lines that explain it."""
-    begins = [place for place, line in enumerate(lines) if not line.startswith(" ")]
+    begins = [position for position, line in enumerate(lines) if not line.startswith(" ")]
     first = min(begins[1] if len(begins) > 1 else len(lines), _MOST_LINES_OF_FIRST)
     end = min(begins[MAX_SHOWN] if len(begins) > MAX_SHOWN else len(lines), max(first, _MOST_LINES))
     # A single line that is left over takes no more room than the notice about it.

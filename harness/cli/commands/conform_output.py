@@ -40,9 +40,14 @@ def print_comparison(run_directory: Path, real: RealRun, comparison: ModelCompar
         page.line(("UNKNOWN", "bold yellow"), "  too little can be compared")
     for kind, head in _HEADS.items():
         rows = [
-            [one.what, one.real, one.model, "" if one.event is None else f"event {one.event}"]
-            for one in comparison.differences
-            if one.kind == kind
+            [
+                difference.what,
+                difference.real,
+                difference.model,
+                "" if difference.event is None else f"event {difference.event}",
+            ]
+            for difference in comparison.differences
+            if difference.kind == kind
         ]
         if rows:
             page.line()

@@ -81,7 +81,7 @@ def advise_migration(
     """
     spec = replace(asked.spec, draws_cluster=False)  # no random settings
     cluster = cluster_under_test(spec)  # its description for the output
-    is_blocked = any(each.blocks for each in asked.preconditions)
+    is_blocked = any(precondition.blocks for precondition in asked.preconditions)
     upgraded = dict(spec.properties)
     if is_blocked:
         # Simulate the cluster after the needed changes. Its inter.broker.protocol.version may be too old to migrate.
@@ -95,7 +95,10 @@ def advise_migration(
     with pools(dask, jobs) as make_pool, ProgressDisplay() as watch:
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
-        readiness = {"ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]}
+        readiness = {
+            "ready": not is_blocked,
+            "preconditions": [precondition._asdict() for precondition in asked.preconditions],
+        }
         # "judged" is the configuration that was simulated.
         data = {"judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide}
         output.print_json(data | readiness | {"example_cluster": example and asdict(example)})
@@ -112,7 +115,11 @@ def advise_migration(
 
 
 def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
-    return [f"{each.setting}: {each.problem}; {each.remedy}" for each in asked.preconditions if each.blocks == blocks]
+    return [
+        f"{precondition.setting}: {precondition.problem}; {precondition.remedy}"
+        for precondition in asked.preconditions
+        if precondition.blocks == blocks
+    ]
 
 
 def _print_text(advice: migration.MigrationAdvice, asked: RunOptions) -> None:

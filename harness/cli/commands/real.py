@@ -197,7 +197,9 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
     from fencepost.harness.real.run.redaction import redacted, secrets_in
 
     flags = [f"--{name}" for name in COMMANDS]
-    words = [word for one in arguments for word in (one.split("=", 1) if one.startswith("--") else [one])]
+    words = [
+        word for argument in arguments for word in (argument.split("=", 1) if argument.startswith("--") else [argument])
+    ]
     secrets = secrets_in(dict(word.partition("=")[::2] for word in words))
     return [_PLACEHOLDER if before in flags else redacted(word, secrets) for before, word in pairwise(["", *words])]
 

@@ -75,9 +75,9 @@ class _KafkaCommand(GroupedCommand):
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        for place, (word, following) in enumerate(pairwise([*args, "-"])):
+        for position, (word, following) in enumerate(pairwise([*args, "-"])):
             if word.startswith("--resume=") or (word == "--resume" and not following.startswith("-")):
-                args[place] = word.replace("--resume", "--unpause", 1)
+                args[position] = word.replace("--resume", "--unpause", 1)
         return super().parse_args(ctx, args)
 
 
@@ -277,7 +277,7 @@ def _with_patch(version: str) -> str:
     """Complete a release such as 4.1, which is how the simulated cluster names it."""
     if not re.fullmatch(r"\d+\.\d+", version):
         return version
-    return next((one for one in _RELEASES.values() if one.startswith(f"{version}.")), f"{version}.0")
+    return next((release for release in _RELEASES.values() if release.startswith(f"{version}.")), f"{version}.0")
 
 
 def class_path_for(options: ClusterOptions, mode: Mode) -> str:

@@ -233,8 +233,10 @@ def _for_coroutine(deployment: Deployment, until_caught_up: bool, restarts: int)
     The variable FENCEPOST_SERVICE tells the coroutine which service it stands for.
     """
     services = [
-        replace(one, command=one.command._replace(words=["python"], restarts=restarts or one.command.restarts))
-        for one in deployment.services
+        replace(
+            service, command=service.command._replace(words=["python"], restarts=restarts or service.command.restarts)
+        )
+        for service in deployment.services
     ]
     return replace(deployment, services=tuple(services), until_caught_up=until_caught_up or deployment.until_caught_up)
 
@@ -251,7 +253,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
         errors = [ending.text for ending in endings.values() if ending.error]
         raise AssertionError(
             "\n".join(
-                [*(one.removeprefix("AssertionError: ") for one in errors), _words(plan, run, time, result, notes)]
+                [*(error.removeprefix("AssertionError: ") for error in errors), _words(plan, run, time, result, notes)]
             )
         )
     note_run(result.verdict, result.run.claims)

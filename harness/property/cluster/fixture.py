@@ -117,7 +117,7 @@ class ClusterRun:
 
     @property
     def _rules(self) -> list[str]:
-        broken = (violation.rule for one in self._result.results for violation in one.violations)
+        broken = (violation.rule for result in self._result.results for violation in result.violations)
         return list(dict.fromkeys(broken))
 
     def _look_at_part(self, shows_verdict: bool) -> None:

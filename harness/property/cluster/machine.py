@@ -158,7 +158,9 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
     def _settings(self) -> dict[str, Any]:
         values = {name: getattr(self, name, None) for name in (*OPTIONS, "seed")}
         return {
-            name: dict(one) if isinstance(one, Mapping) else one for name, one in values.items() if not callable(one)
+            name: dict(value) if isinstance(value, Mapping) else value
+            for name, value in values.items()
+            if not callable(value)
         }
 
     produce = _as_rule(

@@ -79,12 +79,12 @@ def _refuse_those_of_test_case(machine: str) -> None:
 
 def _refuse_unused(classes: list[type], machine: str) -> None:
     """Refuse an attribute that looks like a setting, unless the machine's own code uses it."""
-    members = {name: value for one in classes for name, value in vars(one).items()}
+    members = {name: value for kind in classes for name, value in vars(kind).items()}
     for name, value in members.items():
         if name in SETTINGS or name.startswith("_") or not isinstance(value, str | int | float | tuple | list | dict):
             continue
         near = difflib.get_close_matches(name, SETTINGS, n=1, cutoff=_SIMILARITY)
-        if (near or name in _FOREIGN) and not any(name in _names_in(one) for one in classes):
+        if (near or name in _FOREIGN) and not any(name in _names_in(kind) for kind in classes):
             advice = f"did you mean {near[0]}?" if near else f"the settings are {', '.join(SETTINGS)}."
             raise InputError(f"{machine}: {name} is not a setting; {advice} If it is your own, call it _{name}")
 

@@ -42,11 +42,11 @@ def unread_topics(events: Sequence[Event]) -> Unread:
 
     Each makes the run UNKNOWN. An empty topic only gets a note, if another topic was read.
     """
-    requests = [one for one in events if isinstance(one, AppRequest) and one.client_id != OWN_CLIENT_ID]
-    read = {topic_of(one.key) for one in requests if isinstance(one, AppFetch)}
-    written = {topic_of(one.key) for one in events if isinstance(one, AppProduce) and one.type == OK}
+    requests = [event for event in events if isinstance(event, AppRequest) and event.client_id != OWN_CLIENT_ID]
+    read = {topic_of(request.key) for request in requests if isinstance(request, AppFetch)}
+    written = {topic_of(event.key) for event in events if isinstance(event, AppProduce) and event.type == OK}
     unread = Unread([], [])
-    for topic in sorted({topic for one in requests for topic in _wanted(one)} - read):
+    for topic in sorted({topic for request in requests for topic in _wanted(request)} - read):
         what = f"the application subscribed to {topic} but received"
         if topic in written:
             unread.gaps.append(

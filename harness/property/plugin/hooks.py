@@ -90,7 +90,7 @@ def _refuse_ignored_settings(item: pytest.Item) -> None:
     if context.users or fixtures.may_request_by_name(item):  # `users` has the state machines that read a marker
         settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in used} | context.users)
     # Without `request`, neither the test nor its fixtures can have passed the marker's arguments on.
-    elif not used and any(one.is_live and _is_used_by(item, one) for one in context.clusters):
+    elif not used and any(cluster.is_live and _is_used_by(item, cluster) for cluster in context.clusters):
         for mark in item.iter_markers():
             if mark.name in settings.FIXTURES and (mark.args or mark.kwargs):
                 words = f"@pytest.mark.{mark.name} has no effect on your own LiveCluster; give that the arguments"
@@ -210,7 +210,7 @@ def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
 
         context.on_live = begin
         watching.callback(setattr, context, "on_live", None)
-        if any(one.is_live and _is_used_by(item, one) for one in context.clusters):
+        if any(cluster.is_live and _is_used_by(item, cluster) for cluster in context.clusters):
             begin()
         yield
     if lost:
@@ -266,8 +266,10 @@ def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: 
     from fencepost.histories.text.escaping import printable
     from fencepost.histories.text.plurals import count
 
-    desired = [one for subject, one in examples.items() if isinstance(subject, Desirable)]
-    short = [one for subject, one in examples.items() if one.series.gaps and not isinstance(subject, Desirable)]
+    desired = [example for subject, example in examples.items() if isinstance(subject, Desirable)]
+    short = [
+        example for subject, example in examples.items() if example.series.gaps and not isinstance(subject, Desirable)
+    ]
     if short:
         tested, runs = min((one.series.tested, one.series.runs) for one in short)
         how_many = f"only {tested} of {count(runs, 'example')}" if tested else "no example"

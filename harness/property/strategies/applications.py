@@ -43,7 +43,7 @@ def application_faults(
         )
     hits = [(kind, "here") for kind in _OF_BROKERS if kind in kinds]
     hits += [(kind, "peer") for kind in _OF_INSTANCES if kind in kinds and hit_application]
-    durations_us = [*(one for one in _DURATIONS_US if one < longest_us), longest_us]
+    durations_us = [*(duration_us for duration_us in _DURATIONS_US if duration_us < longest_us), longest_us]
     fault = st.builds(_fault, *map(st.sampled_from, (hits, _STEPS, _COUNTS, durations_us)))
     return st.lists(fault, min_size=1, max_size=max_size).map(_numbered)
 
@@ -52,7 +52,7 @@ def _numbered(faults: Sequence[Fault]) -> list[Fault]:
     """Give each fault the number of its own random stream (`draws`), which also marks it as generated."""
     # The test fails with this message if it generates faults and then does not use them.
     expect(application_faults, "the faults of application_faults were not given to virtual_cluster.run")
-    return GeneratedFaults(replace(one, draws=place) for place, one in enumerate(faults))
+    return GeneratedFaults(replace(fault, draws=position) for position, fault in enumerate(faults))
 
 
 def _fault(hit: tuple[str, str], step: str, count: int, duration_us: int) -> Fault:

@@ -236,8 +236,8 @@ def _needs_message(kind: str) -> bool:
 
 def _at_points(kind: str, points: tuple[str, ...]) -> Iterator[_Variant]:
     """Yield faults of one kind that begin at failpoints. Every fourth targets the node that hits the failpoint."""
-    for place, (hit, point) in enumerate(product(_COUNTS, points)):
-        targets_here = place % 4 == 0 and KINDS[kind].has_target
+    for position, (hit, point) in enumerate(product(_COUNTS, points)):
+        targets_here = position % 4 == 0 and KINDS[kind].has_target
         yield _Variant(kind, {"target": {"role": "here"}} if targets_here else {}, point, hit)
 
 
@@ -339,7 +339,7 @@ def draw_schedule(
 
 def numbered(schedule: Sequence[Fault], cluster: GeneratedCluster | None = None) -> GeneratedFaults:
     """Give each fault its own random stream."""
-    return GeneratedFaults((replace(fault, draws=place) for place, fault in enumerate(schedule)), cluster)
+    return GeneratedFaults((replace(fault, draws=position) for position, fault in enumerate(schedule)), cluster)
 
 
 def _alone(fault: Fault) -> list[Fault]:

@@ -145,7 +145,7 @@ class Recording:
     @property
     def is_dead(self) -> bool:
         """Whether every call was indeterminate although no fault was injected. Then nothing was tested."""
-        return bool(self.operations) and not self.disturbed and all(one.crashed for one in self.operations)
+        return bool(self.operations) and not self.disturbed and all(operation.crashed for operation in self.operations)
 
     def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "CallOutcome") -> None:
         """Record how a call ended."""

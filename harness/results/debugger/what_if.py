@@ -57,8 +57,8 @@ def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Pro
     config, copy = config_of(spec), _copy(run, time_us)
     # The nodes hold references to these frozen objects, so change them in place.
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
-        for each in fields(old):
-            object.__setattr__(old, each.name, getattr(new, each.name))
+        for field in fields(old):
+            object.__setattr__(old, field.name, getattr(new, field.name))
     return _run_to_end(run, time_us, copy, copy.header.updated(Header(properties=config.properties)), watch)
 
 

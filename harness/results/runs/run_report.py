@@ -133,8 +133,13 @@ def verdict_report(
         for loss in result.excused
     ]
     checkers = [
-        {"checker": one.checker, "verdict": one.verdict, "counts": dict(one.counts), "notes": list(one.notes)}
-        for one in results
+        {
+            "checker": result.checker,
+            "verdict": result.verdict,
+            "counts": dict(result.counts),
+            "notes": list(result.notes),
+        }
+        for result in results
     ]
     return {
         "verdict": conclusion.verdict,

@@ -103,7 +103,7 @@ def shrink_spec(
         except KeyboardInterrupt:
             interrupted = True
     whole = run(shrinker.spec)
-    if not any(violation.rule == shrinker.rule for one in whole.results for violation in one.violations):
+    if not any(violation.rule == shrinker.rule for result in whole.results for violation in result.violations):
         # Later events cancelled the violation, so stop the run at the violation.
         whole = run(shrinker.spec, until_rules=(shrinker.rule,))
     finished = not interrupted and shrinker.seconds_left > 0

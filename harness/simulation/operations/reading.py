@@ -162,7 +162,7 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
     added = Counter(
         purpose for operation in workload if operation.quiet == "service" for purpose in _purposes(operation)
     )
-    final_reads = {f"{one.topic}-{one.partition}" for one in workload if one.f == "final-read"}
+    final_reads = {f"{operation.topic}-{operation.partition}" for operation in workload if operation.f == "final-read"}
     return Header(
         scheduled_operations=len(workload),
         operations=sorted({operation.f for operation in workload}),
@@ -179,9 +179,9 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
 
 def _final_offsets(workload: Sequence[Op]) -> dict[str, list[str]]:
     by_group: dict[str, list[str]] = {}
-    for one in workload:
-        if one.f == "final-offsets":
-            by_group.setdefault(one.group, []).extend(f"{topic}-{index}" for topic, index in one.partitions)
+    for operation in workload:
+        if operation.f == "final-offsets":
+            by_group.setdefault(operation.group, []).extend(f"{topic}-{index}" for topic, index in operation.partitions)
     return by_group
 
 

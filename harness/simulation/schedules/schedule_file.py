@@ -154,7 +154,7 @@ def _check_comment(name: str, value: Any, where: str) -> None:
         raise InputError(f"{where}: a schedule cannot set {name}; take it out, and give {option}")
     entries = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]
     for mark, meant in (("f", "workload"), ("kind", "faults"), ("do", "a list steps")):
-        if any(mark in one for one in entries):
+        if any(mark in entry for entry in entries):
             raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
 
 

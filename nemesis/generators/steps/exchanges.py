@@ -51,8 +51,8 @@ def with_broken_returns(rng: RandomSource, faults: Sequence[Fault]) -> list[Faul
     """Return a schedule in which a few nodes that come back from a fault meet broken connections."""
     result = list(faults)
     outages = [
-        place
-        for place, fault in enumerate(faults)
+        position
+        for position, fault in enumerate(faults)
         if has_trait(fault.kind, _TAKES_AWAY) and fault.target and not fault.remains
     ]
     for place in rng.shuffled(outages)[:_BROKEN_RETURNS]:

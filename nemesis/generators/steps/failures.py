@@ -144,9 +144,9 @@ def stop_all(context: Context) -> list[Fault]:
     trigger = at(context, rng.choice(group.takeover[:2] if is_recovering else group.takeover[-2:]))
     step_us = rng.choice(group.timeouts_us)
     faults: list[Fault] = []
-    for place, turn in enumerate(rng.shuffled((0, 1, 3))):
+    for position, turn in enumerate(rng.shuffled((0, 1, 3))):
         # The leader comes last: without it, the role of a follower would also fit the stopped nodes.
-        target = {**group.follower, "but": faults[-1].name} if place == 1 else HERE if place else group.follower
+        target = {**group.follower, "but": faults[-1].name} if position == 1 else HERE if position else group.follower
         duration_us = brief_us(context) + turn * step_us
         faults.append(fault_of(context.after(*faults), kind_with(context, (CRASH,)), trigger, target, duration_us))
     return faults
