@@ -23,7 +23,7 @@ from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.scenario_runs import ScheduleOutcome
 from fencepost.harness.application.running.series import Watched, run_without_faults
 from fencepost.harness.application.shrinking.reduction import reduce_failures
-from fencepost.harness.cli.commands import application_output, campaign_output, campaign_page
+from fencepost.harness.cli.commands import application_output, campaign_export, campaign_output, campaign_page
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
@@ -108,7 +108,7 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
 
     def junit_cases() -> Iterator[JunitCase]:
         minimal = {rule: one.run_directory for rule, one in reduced.items() if len(one.faults) < one.before}
-        return campaign_output.junit_cases(done, minimal, notes)
+        return campaign_export.junit_cases(done, minimal, notes)
 
     results = Results(
         plan.name, done.conclusion(), data, add_rows, junit_cases, done, shrink, retests=retests, store_page=store_page
@@ -266,4 +266,4 @@ def _retest(campaign: Campaign, outcome: SeedOutcome, reduction: Reduced | None 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:
     shrunk = {rule: one.to_data() for rule, one in reduced.items()}
-    return campaign_output.runs_data(campaign) | {"shrunk": shrunk, "notes": notes}
+    return campaign_export.runs_data(campaign) | {"shrunk": shrunk, "notes": notes}

@@ -12,23 +12,22 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
-from fencepost.harness.cli.commands.flaw_output import add_flaw_rows, flaw_rows
+from fencepost.harness.cli.commands.flaw_output import add_flaw_rows
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
 )
-from fencepost.harness.results.analysis.coverage import checked_words, coverage_words, never_reached
+from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
 from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.results.terminal import guarantees, junit, output, totals
+from fencepost.harness.results.terminal import guarantees, output, totals
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import COLUMNS, Screen
@@ -39,13 +38,12 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
 from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
+from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
-from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.histories.text.durations import clock, duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
@@ -118,7 +116,7 @@ def print_campaign(
             "branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [], Rank.RUN
         )
         output.add_cluster(screen, cluster)
-        first, *others = coverage_words(campaign.coverage.to_data(), *_coverable(campaign))
+        first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
         screen.listed("coverage", [first], Rank.DETAIL)
         screen.listed("coverage", others, Rank.VERBOSE)
         _add_untested(screen, campaign)
@@ -405,144 +403,10 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
 
 
-def _coverable(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
+def coverable(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
     """Return everything that the campaign could cover: kinds of fault, error codes and protocol branches."""
     from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
 
     codes = sorted(value for name, value in vars(errors).items() if name.isupper() and isinstance(value, str))
     return possible_faults(campaign), codes, branches_of(campaign.config.spec.mode)
-
-
-def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
-    """Print the campaign as one JSON object.
-
-    shrunk: the shrunk failure of each rule.
-    """
-    config = campaign.config
-    of_model = {
-        "shrunk": {rule: minimal.to_data() for rule, minimal in shrunk.items()},
-        "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
-        "away": campaign.away.to_data(),
-        "never": never_reached(campaign.coverage.to_data(), *_coverable(campaign)) | untested(campaign)._asdict(),
-        "judged": cluster_under_test(config.spec).to_data(),
-        "not_modelled": list(config.not_modelled),
-        "may_decide": config.may_decide,
-        "branches": campaign.branches.to_data(),
-        "refusals": dict(sorted(campaign.refusals.items())),
-        **({"plugins": [plugin.to_data() for plugin in config.plugins]} if config.plugins else {}),
-        "sought": list(config.sought),
-        "kernel_events": campaign.kernel_events,
-    }
-    output.print_json(campaign_data(campaign) | of_model)
-
-
-def campaign_data(campaign: Campaign) -> dict[str, Any]:
-    """Return the JSON fields that every campaign has."""
-    outcomes = campaign.all_outcomes
-    # Both are functions. The outcomes are read from a file, which is not worth searching if no seed has failed.
-    failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
-
-    def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:
-        where = {"seed": outcome.seed, "run_directory": outcome.run_directory, "replay": replay_of(campaign, outcome)}
-        return (where | violation.to_data() for violation in outcome.violations)
-
-    return {
-        "verdict": campaign.verdict,
-        "digest": campaign.digest,
-        "mode": campaign.config.subject.about.mode,
-        "first": campaign.config.first,
-        "seeds": campaign.seeds,
-        "done": campaign.done,
-        "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        "violations": StreamedArray(lambda: (violation for outcome in failures() for violation in violations(outcome))),
-        "excused": StreamedArray(
-            lambda: ({"seed": outcome.seed, **loss} for outcome in outcomes() for loss in outcome.excused)
-        ),
-        "unchecked": campaign.unchecked,
-        "failures": [
-            {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
-            for rule, kept in campaign.failures_by_rule().items()
-        ],
-        "unknown": StreamedArray(
-            lambda: ({"seed": outcome.seed, "why": outcome.reason} for outcome in outcomes() if outcome.reason)
-        ),
-        **campaign.conclusion().to_json(),
-        "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
-        "coverage": campaign.coverage.to_data(),
-        "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
-        "stopped": campaign.stopped,
-        "interrupted": campaign.interrupted,
-        "workers_died": campaign.deaths,
-        "summary": None if campaign.summary is None else str(campaign.summary),
-        "page": None if campaign.page is None else str(campaign.page),
-        "unstored": campaign.unstored,
-        "wall_seconds": round(campaign.ended - campaign.started, 3),
-        "cpu_seconds": round(campaign.cpu_seconds, 3),
-        "virtual_us": campaign.virtual_us,
-        "resumed": campaign.resumed,
-        "workers": campaign.workers,
-    }
-
-
-def runs_data(campaign: Campaign) -> dict[str, Any]:
-    """Return a campaign's JSON with the field `runs`: each run's seed, verdict, directory and own figures."""
-
-    def runs() -> Iterator[dict[str, Any]]:
-        for outcome in campaign.all_outcomes():
-            yield {
-                "seed": outcome.seed,
-                "verdict": outcome.verdict,
-                "run_directory": outcome.run_directory,
-                **outcome.extra,
-            }
-
-    return campaign_data(campaign) | {"runs": StreamedArray(runs)}
-
-
-def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> list[int]:
-    if len(kept) == campaign.failing[rule]:
-        return [outcome.seed for outcome in kept]
-    return StreamedArray(lambda: (outcome.seed for outcome in campaign.all_outcomes() if outcome.first_rule == rule))
-
-
-def junit_cases(
-    campaign: Campaign, shrunk: Mapping[str, Path | str | None], notes: Sequence[str] = ()
-) -> Iterator[junit.JunitCase]:
-    """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid.
-
-    The seeds that were asked for, but that the time limit left out, are one skipped case.
-    shrunk: the directory of each rule's minimal failure.
-    notes: those of every seed.
-    """
-    valid = 0
-    for outcome in campaign.all_outcomes():
-        if outcome.verdict == "valid":
-            valid += 1
-        if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
-            continue
-        results = {
-            "verdict": junit.SKIPPED if campaign.config.sets_aside(outcome) else outcome.verdict,
-            "violations": outcome.violations,
-            "evidence": {"gaps": [outcome.reason or ""]},
-            "excused": outcome.excused,
-            "notes": [*notes, *outcome.notes],
-        }
-        name = f"{campaign.config.name} {outcome.name}{changed_words(campaign.config.plugins)}"
-        case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.wall_seconds or outcome.cpu_seconds)
-        minimal = [
-            f"minimal failure of {rule}: {output.replay_line(str(directory), plugins=campaign.config.plugins)}"
-            for rule, directory in shrunk.items()
-            if directory is not None and rule in rules(outcome.violations)
-        ]
-        yield case._replace(details=(*case.details, *map(str, outcome.details), *minimal))
-    if valid > _MOST_VALID_CASES:
-        yield junit.JunitCase(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
-    if campaign.verdict == "unknown" or campaign.interrupted:
-        reasons = (*campaign.conclusion().evidence.reasons, *([campaign.stopped] if campaign.stopped else []))
-        yield junit.JunitCase("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
-    elif campaign.stopped == TIME_IS_UP and campaign.done < campaign.seeds:
-        why = f"{TIME_IS_UP} after {campaign.runs_words('seed')}"
-        yield junit.JunitCase(
-            f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
-        )

@@ -63,7 +63,7 @@ def campaign(options: CampaignOptions) -> int:
     fencepost campaign --runs 15
     fencepost campaign --bug KAFKA-1211 --until-failure
     """
-    from fencepost.harness.cli.commands import campaign_output, campaign_page, shrink_output
+    from fencepost.harness.cli.commands import campaign_export, campaign_output, campaign_page, shrink_output
     from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
@@ -107,13 +107,13 @@ def campaign(options: CampaignOptions) -> int:
     finally:  # whatever becomes of the shrinking, the verdict is printed
         campaign_page.store_page(done, shrink_output.failures_of(shrunk), asked.caveats)
         if options.as_json:
-            campaign_output.print_json(done, shrunk)
+            campaign_export.print_json(done, shrunk)
         else:
             campaign_output.print_campaign(done, options.verbose, asked.caveats, shrunk)
     # `unstored` says why a run could not be written to disk.
     output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
     minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
-    write_junit(options.junit, "campaign", lambda: campaign_output.junit_cases(done, minimal, asked.all_notes(cluster)))
+    write_junit(options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, asked.all_notes(cluster)))
     return EXIT_CODES[done.verdict]
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from fencepost.harness.cli.commands import campaign_output, campaign_page
+from fencepost.harness.cli.commands import campaign_export, campaign_output, campaign_page
 from fencepost.harness.cli.commands.application_output import with_reduced
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
@@ -50,11 +50,11 @@ def run_and_print(
         campaign_page.store_page(done, _smallest(done, shrunk), setup=[f"Real servers: {target.name}, {target.nodes}"])
 
     def data() -> dict[str, Any]:
-        return campaign_output.runs_data(done) | {
+        return campaign_export.runs_data(done) | {
             "shrunk": {rule: one.result.to_data() for rule, one in shrunk.items()}
         }
 
-    add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_output.junit_cases, done, {})
+    add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_export.junit_cases, done, {})
     return conclude(
         Results("real", done.conclusion(), data, add_rows, junit_cases, done, shrink, store_page=store_page), options
     )

@@ -8,7 +8,7 @@ import pool_tasks
 import pytest
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands import campaign_export, campaign_output
 from fencepost.harness.cli.commands import campaigns as commands
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search import campaign as campaigns
@@ -322,7 +322,7 @@ def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaig
 
 def test_the_json_of_a_campaign(config, capsys):
     campaign = run_campaign(replace(config, first=6, seeds=3), quiet)
-    campaign_output.print_json(campaign, {})
+    campaign_export.print_json(campaign, {})
     data = json.loads(capsys.readouterr().out)
     assert data["verdict"] == "invalid"
     assert data["digest"] == campaign.digest

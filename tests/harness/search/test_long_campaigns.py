@@ -13,7 +13,7 @@ import pool_tasks
 import pytest
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands import campaign_export, campaign_output
 from fencepost.harness.cli.options import pools
 from fencepost.harness.runtime.pool import Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
@@ -56,7 +56,7 @@ def interrupt_at(done: int) -> Callable[[Campaign], None]:
 
 
 def as_json(campaign: Campaign, capsys: pytest.CaptureFixture[str]) -> dict[str, Any]:
-    campaign_output.print_json(campaign, {})
+    campaign_export.print_json(campaign, {})
     return {**json.loads(capsys.readouterr().out), "wall_seconds": 0, "resumed": 0}
 
 
