@@ -292,32 +292,34 @@ def _with_description(answer: RunOptions, description: "Description") -> RunOpti
     )
 
 
-def _with_preconditions(asked: RunOptions, preconditions: tuple[Precondition, ...], are_listed: bool) -> RunOptions:
+def _with_preconditions(
+    run_options: RunOptions, preconditions: tuple[Precondition, ...], are_listed: bool
+) -> RunOptions:
     """Add the unmet preconditions. Raises InputError for one that blocks the migration, unless `are_listed`."""
     if are_listed:
-        return asked._replace(preconditions=preconditions)
+        return run_options._replace(preconditions=preconditions)
     if any(precondition.blocks for precondition in preconditions):
         raise PropertyError(*(precondition.line for precondition in preconditions if precondition.blocks))
-    return asked._replace(
-        preconditions=preconditions, notes=(*asked.notes, *(precondition.line for precondition in preconditions))
+    return run_options._replace(
+        preconditions=preconditions, notes=(*run_options.notes, *(precondition.line for precondition in preconditions))
     )
 
 
-def _with_weakest_topic(asked: RunOptions) -> RunOptions:
+def _with_weakest_topic(run_options: RunOptions) -> RunOptions:
     """Apply the settings of the weakest topic, because all topics of a run share their settings."""
-    if not asked.topics:
-        return asked
+    if not run_options.topics:
+        return run_options
 
     from fencepost.harness.cluster_files.described.topics import weakest, with_topic
 
-    topic = weakest(asked.spec, asked.topics)
+    topic = weakest(run_options.spec, run_options.topics)
     which = (
-        f"the weakest of {len(asked.topics)} topics; `fencepost advise` assesses each"
-        if (len(asked.topics) > 1)
+        f"the weakest of {len(run_options.topics)} topics; `fencepost advise` assesses each"
+        if (len(run_options.topics) > 1)
         else "the only topic that is described"
     )
     note = f"{topic.origin}: the run's topics have the replicas and settings of {topic.name}, {which}"
-    return asked._replace(spec=with_topic(asked.spec, topic), notes=(*asked.notes, note))
+    return run_options._replace(spec=with_topic(run_options.spec, topic), notes=(*run_options.notes, note))
 
 
 def _with_schedule(

@@ -183,8 +183,8 @@ class Campaign:
     reasons: the same for the kind of their first gap.
     runs_by_cause, first_by_cause: for each key of `SeedOutcome.causes`, the number of its seeds, and the first.
     series: the claims and verdicts of all seeds.
-    expected_losses: reason -> their number.
-    coverage, away, branches, refusals: sums over all seeds. `away` is downtime; `refusals` are those of fencing checks.
+    losses_by_design: reason -> their number.
+    coverage, downtime, branches, refusals: sums over all seeds. `refusals` are those of fencing checks.
     common_notes: the notes that every seed has, but for their numbers.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
@@ -213,12 +213,12 @@ class Campaign:
         self.unwritten: list[str] = []
         self.announcements: list[str] = []
         self.common_notes: list[str] = []
-        self.coverage, self.away = Coverage(), OutageStats()
+        self.coverage, self.downtime = Coverage(), OutageStats()
         self.failing = Counter[str]()
         self.runs_by_cause = Counter[tuple[str, ...]]()
         self.first_by_cause: dict[tuple[str, ...], SeedOutcome] = {}
         self.reasons = Counter[ReasonKind]()
-        self.expected_losses = Counter[str]()
+        self.losses_by_design = Counter[str]()
         self.branches = BranchCounts()
         self.refusals = Counter[str]()
         self.series = Series(config.store_policy.by_chance)
@@ -239,14 +239,14 @@ class Campaign:
             self.named[outcome.case] = outcome
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
-        self.away.add(outcome.away)
+        self.downtime.add(outcome.away)
         self.branches.add(outcome.branches)
         self.refusals.update(outcome.refusals)
         self.cpu_seconds += outcome.cpu_seconds
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
         rule, reason = outcome.first_rule, outcome.reason_kind
-        self.expected_losses.update(loss["reason"] for loss in outcome.excused)
+        self.losses_by_design.update(loss["reason"] for loss in outcome.excused)
         if rule is not None:
             self.failing[rule] += 1
         for cause in outcome.causes:

@@ -221,7 +221,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         verdicts={verdict: campaign.count(verdict) for verdict in VERDICTS},
         failing=[outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
         digest=campaign.digest,
-        excused=dict(campaign.expected_losses),
+        excused=dict(campaign.losses_by_design),
         duration_us=config.spec.duration_us,
         workload=config.spec.workload_kind,
         as_released="" if config.spec.flaws is None else exact_release(config.spec),

@@ -25,7 +25,7 @@ def latencies(profile: str, steady: bool = False) -> Latencies:
     return replace(_LATENCIES.get(profile, Latencies()), jitter=not steady)
 
 
-def quiet_us(mode: Mode, effective: EffectiveConfig) -> int:
+def recovery_period_us(mode: Mode, effective: EffectiveConfig) -> int:
     """Return the length of the recovery period: the sum of all parts of `recovery_us`."""
     return sum(recovery_us(mode, effective).values())
 
@@ -128,7 +128,7 @@ class Phases:
 def phases(mode: Mode, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:
     """Return the phases of a run whose fault phase ends at `duration_us`."""
     warm_up_us = min(duration_us // 10, 2 * effective.kafka.broker_session_timeout_us)
-    final_us = duration_us + quiet_us(mode, effective)
+    final_us = duration_us + recovery_period_us(mode, effective)
     if mode == "migration":
         final_us += steps_us(shape, effective)
     return Phases(warm_up_us, duration_us, final_us, final_us + 2 * effective.client.default_api_timeout_us)

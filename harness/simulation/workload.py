@@ -221,9 +221,9 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
     covers a member that rejoined late because its client was busy. It also covers records that a new leader exposes
     only after its followers have fetched, which can take `unseen_us`.
     """
-    quiet_us = times.final_us - times.heal_us
-    join_us, commit_us, topic = services_us(times), times.heal_us + quiet_us * 7 // 8, LATE_TOPIC
-    apart_us = min(max(config.heartbeat_interval_us, unseen_us), quiet_us // 20)
+    recovery_period_us = times.final_us - times.heal_us
+    join_us, commit_us, topic = services_us(times), times.heal_us + recovery_period_us * 7 // 8, LATE_TOPIC
+    apart_us = min(max(config.heartbeat_interval_us, unseen_us), recovery_period_us // 20)
     polled_us = [place * apart_us for place in range(3)]
     members = {membership(client).group: client for client in range(clients)}
     polls = [Op("poll", client=client) | membership(client) for client in range(clients)]

@@ -93,8 +93,8 @@ class Injector:
         self._done[index] = None
         return True
 
-    def heal(self, quiet_us: int) -> None:
-        """End all faults except those that remain. The surviving nodes must recover within `quiet_us`."""
+    def heal(self, recovery_period_us: int) -> None:
+        """End all faults except those that remain. The surviving nodes must recover within `recovery_period_us`."""
         self._healed = True
         self._triggers.clear()
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
@@ -109,7 +109,7 @@ class Injector:
                 self._cluster.start_node(node)
         for injection in self._active_injections():
             KINDS[injection.fault.kind].reapply(injection)
-        value: dict[str, Any] = {"quiet_us": quiet_us, **({"outside": outside} if outside else {})}
+        value: dict[str, Any] = {"quiet_us": recovery_period_us, **({"outside": outside} if outside else {})}
         self._cluster.recorder.fault(self._cluster.now_us, "heal", None, value)
 
     def outside(self) -> list[int]:

@@ -26,7 +26,7 @@ _LOSSES = {
     DataLoss.METADATA: "lost-metadata",
     DataLoss.NO_COPY: "lost-no-copy",
 }
-#: The single-node failures, whose outages the JSON field `away` adds up.
+#: The single-node failures, whose outages the JSON field `downtime` adds up.
 _SINGLE = ("controller", "power", "disk")
 
 
@@ -35,11 +35,11 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
 
     times: the factor by which times were shortened.
     """
-    table, away = advice.table, OutageStats()
+    table, downtime = advice.table, OutageStats()
     for name, row in table.items():
         if name in _SINGLE:
             for outcome in row.outcomes:
-                away.add(outcome.away)
+                downtime.add(outcome.downtime)
     return {
         "verdict": advice.verdict,
         "rows": rows_data(table, times),
@@ -60,7 +60,7 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
         "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
         "facts": [fact_data(fact) for fact in advice.deployment.facts],
         "retention": _retention(advice),
-        "away": away.to_data(),
+        "away": downtime.to_data(),
         "other_rules": advice.other_rules,
         "interrupted": advice.interrupted,
     }

@@ -143,7 +143,7 @@ class ScriptedRun:
         return replace(
             outcome,
             controller_us=outcome.controller_us or (UNTIL_REPAIRED_US if needs_repair else controller_outage_us(found)),
-            away=OutageStats.of(found),
+            downtime=OutageStats.of(found),
             spec=driver.spec() if outcome.loss else None,
         )
 

@@ -31,7 +31,7 @@ class FailureOutcome:
     """The result of one run. Times are virtual microseconds.
 
     evidence: what the run checked, and its gaps: the reasons why finding no loss would prove nothing.
-    away: statistics of all its outages.
+    downtime: statistics of all its outages.
     offsets: None if no offset was committed.
     writes_us, groups_us, controller_us: the longest downtime; None if it was not measured.
     copies: the fewest brokers that held a record when it was acknowledged.
@@ -56,7 +56,7 @@ class FailureOutcome:
     rule: str | None = None
     other_rules: tuple[str, ...] = ()
     faults: tuple[str, ...] = ()
-    away: OutageStats = field(default_factory=OutageStats)
+    downtime: OutageStats = field(default_factory=OutageStats)
     is_set_aside: bool = False
 
     @property

@@ -20,17 +20,19 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.text.plurals import count
 
 
-def example_of(options: ClusterOptions, asked: RunOptions) -> ExampleCluster | None:
+def example_of(options: ClusterOptions, run_options: RunOptions) -> ExampleCluster | None:
     """Return the example cluster, unless the options name files or a running cluster."""
     if options.files or options.bootstrap_server:
         return None
-    return example_in(Path(), options.brokers is not None, {*asked.spec.properties, *asked.spec.topic_config})
+    return example_in(
+        Path(), options.brokers is not None, {*run_options.spec.properties, *run_options.spec.topic_config}
+    )
 
 
-def print_input(asked: RunOptions, cluster: ClusterUnderTest, known: Circumstances, form: str) -> None:
+def print_input(run_options: RunOptions, cluster: ClusterUnderTest, known: Circumstances, form: str) -> None:
     """Print what was read as text, Markdown or JSON. Only simulated settings have their values, so no secret does."""
-    assert asked.configuration is not None
-    description, notes = asked.configuration.description, asked.all_notes(cluster)
+    assert run_options.configuration is not None
+    description, notes = run_options.configuration.description, run_options.all_notes(cluster)
     nodes = [(source, node_id_of(properties), sorted(roles_of(properties))) for source, properties in description.nodes]
     if form == "json":
         output.print_json(

@@ -40,7 +40,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     of_model = {
         "shrunk": {rule: minimal.to_data() for rule, minimal in shrunk.items()},
         "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
-        "away": campaign.away.to_data(),
+        "away": campaign.downtime.to_data(),
         "never": never_reached(campaign.coverage.to_data(), *coverable(campaign)) | untested(campaign)._asdict(),
         "judged": cluster_under_test(config.spec).to_data(),
         "not_modelled": list(config.not_modelled),

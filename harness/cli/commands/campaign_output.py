@@ -1,6 +1,6 @@
 """The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next.
 
-This module only presents the `SeedOutcome` of each run: on the terminal, as JSON and as JUnit XML. Terminal lines are
+This module only presents the `SeedOutcome` of each run on the terminal. Its lines are
 added to a `Screen`, each with a `Rank`. The screen leaves out the lowest ranks until the rest fits, unless `--verbose`
 is given.
 
@@ -122,7 +122,7 @@ def print_campaign(
         _add_untested(screen, campaign)
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
         screen.listed("migration", [ends] if ends else [], Rank.IMPORTANT)
-        output.add_downtime(screen, campaign.away.to_data(), cluster.times_divided_by)
+        output.add_downtime(screen, campaign.downtime.to_data(), cluster.times_divided_by)
     output.add_model(screen, cluster, campaign.verdict)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
@@ -201,7 +201,7 @@ def add_verdict(
         named = ({**loss, "message": f"seed {seed}: {loss['message']}"} for seed, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
-        screen.caveats("by design", totals.tolerated_lines(campaign.expected_losses, conclusion.claims))
+        screen.caveats("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))
     with screen.verbose_if(verdict == "invalid"):
         output.add_unchecked(screen, verdict, conclusion.claims)
 

@@ -46,7 +46,7 @@ def store_page(
         failures=_by_flaw(campaign, smallest) if campaign.runs_by_cause else _by_rule(campaign, smallest),
         unknown=[line for line, _ in campaign_output.unknown_reasons(campaign)],
         faults=campaign.coverage.fault_roles,
-        failovers=campaign.away.to_data().get(CONTROLLER, {}).get("by_fault", {}),
+        failovers=campaign.downtime.to_data().get(CONTROLLER, {}).get("by_fault", {}),
         not_checked=list(not_checked),
     )
     if campaign.config.is_simulation:

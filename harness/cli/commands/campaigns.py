@@ -76,27 +76,27 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.model.bugs.catalogue import all_entries
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
-    asked = build_spec(options.first, options, is_campaign=True)
+    run_options = build_spec(options.first, options, is_campaign=True)
     # A branch is a copy of a seed's run that goes on with further faults.
     branches = shared.branches_asked(options.branches, options.guide)
-    if branches and asked.spec.faults is not None:
+    if branches and run_options.spec.faults is not None:
         option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
     seeds = options.runs or (None if options.time_limit else _SEEDS)
     is_breadth_first = branches and options.branches is None
     plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
     config = campaign_config(
-        SimulatedSeeds(asked.spec, branches, plain_seeds),
+        SimulatedSeeds(run_options.spec, branches, plain_seeds),
         seeds,
         options,
         # The rules that must catch the bugs of --bug.
-        sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_entries()[bug].rules)),
+        sought=tuple(dict.fromkeys(rule for bug in run_options.spec.bugs for rule in all_entries()[bug].rules)),
         # The user's settings that are not simulated, and those of them that could change the verdict.
-        not_modelled=tuple(asked.not_modelled),
-        may_decide=asked.may_decide,
+        not_modelled=tuple(run_options.not_modelled),
+        may_decide=run_options.may_decide,
     )
     # A description of the simulated cluster, for the notes of the JUnit report.
-    cluster = cluster_under_test(asked.spec)
+    cluster = cluster_under_test(run_options.spec)
     done = run_with_progress(config, options)
     shrunk = {}
     try:
@@ -105,15 +105,17 @@ def campaign(options: CampaignOptions) -> int:
                 show = shrink_output.progress_callback(watch)
                 shrunk = shrink_failures(done, options.budget / 1e6, show, config.jobs)
     finally:  # whatever becomes of the shrinking, the verdict is printed
-        campaign_page.store_page(done, shrink_output.failures_of(shrunk), asked.caveats)
+        campaign_page.store_page(done, shrink_output.failures_of(shrunk), run_options.caveats)
         if options.as_json:
             campaign_export.print_json(done, shrunk)
         else:
-            campaign_output.print_campaign(done, options.verbose, asked.caveats, shrunk)
+            campaign_output.print_campaign(done, options.verbose, run_options.caveats, shrunk)
     # `unstored` says why a run could not be written to disk.
     output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
     minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
-    write_junit(options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, asked.all_notes(cluster)))
+    write_junit(
+        options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster))
+    )
     return EXIT_CODES[done.verdict]
 
 

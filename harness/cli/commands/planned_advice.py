@@ -40,14 +40,14 @@ def read_change(
         raise InputError("--planned: give today's files too, with --cluster-file")
     planned = read_cluster_files(paths, options.chart_version)
     first = before_migration(today) if is_migrating(today) else today
-    asked = build_spec(seed, options, prints_notes=False, any_release=True, description=first)
+    run_options = build_spec(seed, options, prints_notes=False, any_release=True, description=first)
     today.zookeeper_properties = first.zookeeper_properties
     if options.zookeeper_properties and not planned.zookeeper_properties:
         raise InputError("--planned: give ZooKeeper's file with it too, even if that does not change")
     for description in (today, planned):
         description.release = options.kafka_version or description.release
-    release = release_defaults.release_of(asked.spec.mode, options.kafka_version, asked.release)
-    spec = release_defaults.with_release_defaults(asked.spec, release)
+    release = release_defaults.release_of(run_options.spec.mode, options.kafka_version, run_options.release)
+    spec = release_defaults.with_release_defaults(run_options.spec, release)
     typed = [setting.name for setting in named("--broker-property", options.broker_property)]
     change = planned_change(spec, today, planned, typed, vouched)
     assumed = [] if release.source else [f"Kafka {release.name} is assumed; see --kafka-version"]

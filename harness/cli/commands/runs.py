@@ -52,11 +52,11 @@ def run(options: SimulationOptions) -> int:
     from fencepost.harness.cli.run_spec import build_spec
 
     seed = 1 if options.seed is None else options.seed
-    asked = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
-    return run_and_print(asked, options)
+    run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
+    return run_and_print(run_options, options)
 
 
-def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
+def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run as runs
@@ -70,7 +70,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 
-    spec, not_modelled = asked.spec, asked.not_modelled
+    spec, not_modelled = run_options.spec, run_options.not_modelled
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
@@ -79,7 +79,7 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
         explain(result, watch=watch)
         name_flaws(result, watch=watch)
     data = run_report.report(result, not_modelled) | {
-        "may_decide": asked.may_decide,
+        "may_decide": run_options.may_decide,
         "run_directory": None,
         "unstored": None,
     }
@@ -93,9 +93,9 @@ def run_and_print(asked: "RunOptions", options: VerdictOptions) -> int:
     if options.as_json:
         output.print_json(data)
     else:
-        output.print_run(result, data, options.verbose, cluster, asked.caveats)
+        output.print_run(result, data, options.verbose, cluster, run_options.caveats)
     output.warn_unstored([data["unstored"]])
-    notes = asked.all_notes(cluster)
+    notes = run_options.all_notes(cluster)
     write_junit(
         options.junit,
         "run",

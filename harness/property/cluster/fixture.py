@@ -42,7 +42,7 @@ from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report
-from fencepost.harness.results.terminal.notes import checker_notes, expected_losses
+from fencepost.harness.results.terminal.notes import checker_notes, losses_by_design
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
@@ -216,7 +216,7 @@ class ClusterRun:
                 for skip in skipped
                 if not faults[skip["fault"]].is_generated
             ),
-            *expected_losses(loss.reason for one in result.results for loss in one.excused),
+            *losses_by_design(loss.reason for one in result.results for loss in one.excused),
         ]
 
     @property

@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.flaw_lines import change_lines
-from fencepost.harness.results.terminal.notes import expected_losses, notes_of
+from fencepost.harness.results.terminal.notes import losses_by_design, notes_of
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
@@ -60,7 +60,7 @@ def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float =
     notes = [
         *results.get("notes", ()),
         *notes_of(results),
-        *expected_losses(loss["reason"] for loss in results.get("excused", ())),
+        *losses_by_design(loss["reason"] for loss in results.get("excused", ())),
     ]
     return JunitCase(
         name + changed_words(plugins_in(results)),

@@ -44,7 +44,7 @@ def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
     return [f"{count(sum(reasons.values()), thing)}: {', '.join(each)}"] if each else []
 
 
-def expected_losses(reasons: Iterable[str]) -> list[str]:
+def losses_by_design(reasons: Iterable[str]) -> list[str]:
     """Return a line for each reason, given once for each loss: "2 losses by design: last-replica-standing"."""
     return [
         Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'loss')} by design: {reason}")

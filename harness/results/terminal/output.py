@@ -3,7 +3,7 @@
 `data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
 the screen drops rows if room is short. The `print_` functions print at once.
 
-In `data`, `away` is the downtime, `judged` the configuration, and `excused` the losses by design.
+In `data`, `downtime` is the downtime, `judged` the configuration, and `excused` the losses by design.
 """
 
 import shlex
@@ -144,9 +144,9 @@ def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> 
             screen.listed("model", [cluster.model.words()], Rank.CONFIG if is_aside else Rank.ALWAYS)
 
 
-def add_downtime(screen: Screen, away: dict[str, Any], times_divided_by: int) -> None:
+def add_downtime(screen: Screen, downtime: dict[str, Any], times_divided_by: int) -> None:
     """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
-    lines = outage_lines(away, screen.verbose, times_divided_by)
+    lines = outage_lines(downtime, screen.verbose, times_divided_by)
     screen.listed("downtime", lines[:1], Rank.VERBOSE)
     screen.listed("downtime", lines[1:], Rank.DOWNTIME)
 

@@ -16,7 +16,7 @@ from fencepost.harness.simulation.procedures.faults import fault_around_step
 from fencepost.harness.simulation.procedures.load import ProcedureLoad
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.step_validation import all_settings, config_of_node
-from fencepost.harness.simulation.timing import quiet_us
+from fencepost.harness.simulation.timing import recovery_period_us
 from fencepost.histories.vocabulary import ClusterHealth, ProcedureEnded
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
@@ -62,7 +62,7 @@ class ProcedureExecution(Execution):
         super().__init__(spec, is_one_of_many, counts_refusals)
         self.header.steps = [step.words for step in self._procedure.steps]
         configs = [config_of_node(spec, settings) for _, settings in all_settings(spec)]
-        self._recovery_us = max(quiet_us(spec.mode, config) for config in configs)
+        self._recovery_us = max(recovery_period_us(spec.mode, config) for config in configs)
         #: A node that has lost its cluster looks healthy until its session ends.
         self._session_us = max(
             max(

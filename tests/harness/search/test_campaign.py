@@ -43,7 +43,7 @@ def test_a_clean_campaign_is_valid(config):
     assert seen == [1, 2, 3, 4]
     assert [outcome.seed for outcome in campaign.all_outcomes()] == [1, 2, 3, 4]
     assert campaign.coverage.faults == {"pause": 10}
-    assert list(campaign.expected_losses) == ["last-replica-standing"]
+    assert list(campaign.losses_by_design) == ["last-replica-standing"]
 
 
 def test_a_campaign_totals_the_checks_that_its_seeds_left_out(config):
