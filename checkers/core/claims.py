@@ -159,7 +159,7 @@ class Claim:
     rules: the checks of each rule that it rests on, by the rule's name.
     confirmed, refuted: its comparisons and violations that belong to no rule, such as that a fault was injected.
     waivers: what was left out of it besides the checks of rules, by the name of the reason.
-    counts: how hard it was tried.
+    counts: how hard it was tested, such as the number of elections.
     gaps: why it is open.
     covers, limits: what of the user's program it is about, and what it says nothing about, a phrase each.
     losses: the `EXPECTED_LOSSES` of its counts, by the name of the reason.

@@ -26,7 +26,7 @@ class Outcome(StrEnum):
 class OutcomeCount(NamedTuple):
     """How many input records of a pipeline had the same outcome.
 
-    service: its name, or nothing.
+    service: the service's name, or nothing.
     output: the topic that has their outputs, or nothing.
     without_failure: how many of them were repeated although no crash or error explains that.
     """

@@ -20,8 +20,8 @@ class Act(StrEnum):
 class StoryStep(NamedTuple):
     """One step in a record's story, or several similar steps in a row.
 
-    first, last: the indexes of their events.
-    instance: the one that took it, if any did.
+    first, last: the indexes of its first and last event.
+    instance: the application instance that took the step, if any did.
     topic: that of a write.
     """
 

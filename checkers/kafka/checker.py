@@ -2,7 +2,7 @@
 
 A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
 findings; the policy decides which of them are violations. It counts each comparison that it makes or skips, and so
-settles its part of a claim. A loss by design is stored as an `LossByDesign`.
+settles its part of a claim. A loss by design is stored as a `LossByDesign`.
 """
 
 from collections.abc import Hashable, Iterable, Mapping

@@ -12,7 +12,7 @@ class Unanswered(NamedTuple):
     """A request that has ended, and may still take effect.
 
     invoked: the index of its invocation.
-    attempts: how often it can; None if the history does not show that.
+    attempts: how often it can take effect; None if the history does not show that.
     """
 
     invoked: int

@@ -43,8 +43,8 @@ class FindingBasis(NamedTuple):
 
     places: the logs in which the records and markers of `ids` matter. Their coordinators' logs always do.
     ids: transactional id -> the index of the event from which nothing that is written for it matters.
-    offset: (partition, offset) of one more record that does.
-    position: an input at which a group's position does.
+    offset: (partition, offset) of one more record that matters.
+    position: an input at which a group's position matters.
     since: the index of the earliest event that the finding rests on.
     shown_by: the index of the event by which the damage was done. A later loss is not its cause.
     """

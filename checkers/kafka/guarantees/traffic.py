@@ -205,7 +205,7 @@ class Partition:
 class Reader(EventRouter):
     """The base class of the readers, which collect each partition's sends, reads and logs from a history.
 
-    gaps: why the record is incomplete.
+    gaps: why the collected sends and reads are incomplete.
     notes: what users should know besides.
     """
 

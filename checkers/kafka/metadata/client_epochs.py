@@ -1,6 +1,6 @@
 """Checks fencing in general for the epochs that clients bring: producer epochs and generations.
 
-The checker keeps the newest epoch that each node has `SeenEpoch` in each `Scope`, which is a kind of epoch and its
+The checker keeps the newest epoch that each node has seen in each `Scope`, which is a kind of epoch and its
 subject, such as (producer epoch, "producer 7"). A seen epoch `fences` the older ones, and a write with such an epoch is
 reported.
 

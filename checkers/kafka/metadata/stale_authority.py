@@ -1,8 +1,8 @@
 """Checks fencing in general: whatever a node does, it does not do it for an epoch that it has left behind.
 
 There are two sources of evidence. The simulated network records a `StaleObeyed` when a node acts on a message with an
-old epoch; each is a finding. And each write of a node is compared with the newest epoch that this node has `SeenEpoch`
-in the same `Scope`: a kind of epoch and its subject, such as (leader epoch, "orders-0"). A seen epoch `fences` the
+old epoch; each is a finding. And each write of a node is compared with the newest epoch that this node has
+seen in the same `Scope`: a kind of epoch and its subject, such as (leader epoch, "orders-0"). A seen epoch `fences` the
 older ones. `SeenEpochs` learns them from the events in which a node adopts an epoch, or may forget one.
 
 *NoStaleAuthority.* Example: broker 2 follows orders-0 in leader epoch 5. The response to its fetch of epoch 4 arrives,

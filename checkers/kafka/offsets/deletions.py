@@ -75,7 +75,7 @@ class _Deletion:
     """A deletion, shown by `event`, of the commits that were accepted before the event with the index `since`.
 
     epoch: the coordinator's.
-    topic_id: it holds only if that topic was removed.
+    topic_id: the deletion holds only if that topic was removed.
     """
 
     since: int

@@ -1,6 +1,6 @@
 """Checks that committed records are not lost.
 
-The losses are found by the ledger. It compares the log with which each leader `start`s with the committed records, and
+The losses are found by the ledger. It compares the log with which each leader starts with the committed records, and
 queues a `RecordLoss` with its cause. This checker reports those, and at the end matches each removed topic with a
 request.
 

@@ -94,7 +94,7 @@ class ServedClients(BaseChecker):
     def _is_incidental(self, f: str) -> bool:
         """Whether a kind of generated operation was tried too rarely for its failures to matter.
 
-        Bursts ignore the state of their object, so the cluster must refuse many of their operations.
+        Generated bursts ignore the state of their object, so the cluster must refuse many of their operations.
         """
         is_rare = self._tried[f] < min(_FEW_ATTEMPTS, _SMALL_SHARE * sum(self._tried.values()))
         return is_rare and not self._asked.asked and bool(self._done) and f not in ("final-read", "final-offsets")

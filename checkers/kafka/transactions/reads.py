@@ -94,7 +94,7 @@ class TransactionReads(TransactionChecker):
     def _with_evidence(self, was_read: bool) -> Result:
         """Return the checker's result, which depends on whether records were committed and read.
 
-        If not, a workload that set out to test transactions is UNKNOWN. Any other is not applicable.
+        If none were, a workload that set out to test transactions is UNKNOWN. Any other is not applicable.
         """
         history = self.state.transactions
         has_committed = any(each.completion.type == OK and each.completion.sends for each in history.all)

@@ -103,7 +103,7 @@ class TransactionRequests(ExchangeChecker):
     def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
         """Return the states that the node can have in memory, the latest first.
 
-        may_lag: the last may be pending.
+        may_lag: the last state may still be pending.
         """
         found: list[State | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):

@@ -6,16 +6,13 @@ function name `f`, an `argument` and a `result`. It is `crashed` if its outcome 
     class Light(SequentialModel):
         name = "light"
 
-`readonly` and `overwrites` are *hints*, with safe defaults. A hint makes the search faster, and must hold in every
-state. The search verifies the hints on every transition that it computes, and raises ValueError if one is wrong.
-
         def step(self, state, operation):
             if operation.f == "switch":
                 return "on" if state == "off" else "off"
             return state if operation.result == state else Inconsistent(f"saw {operation.result}, it is {state}")
 
-A hint makes the search faster, and must hold in every state. The search verifies the hints on every transition that it
-computes, and raises ValueError if one is wrong.
+`readonly` and `overwrites` are *hints*, with safe defaults. A hint makes the search faster, and must hold in every
+state. The search verifies the hints on every transition that it computes, and raises ValueError if one is wrong.
 """
 
 from collections.abc import Hashable
