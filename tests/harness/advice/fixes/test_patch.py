@@ -127,6 +127,8 @@ def test_the_patch_applies_and_prevents_the_loss(advise_files: Advise, form: str
     (rows, text), path = FORMS[form], Path("our clüster")
     path.write_bytes(text.encode())
     options = ("--cluster-file", path, *ASSUME, "--must-survive", rows)
+    if form == "helm-new-key":  # without a Chart.yaml, it is a guess that the chart reads the block `kafka`
+        options += ("--assume", "right-guesses")
     code, patch, told = advise_files(rows, *options, "--patch", changes=True)
     assert (code, SECRET in patch + told, path.read_bytes()) == (
         (2 if form == "confluent-helm" else 1),
