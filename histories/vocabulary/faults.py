@@ -12,7 +12,7 @@ from fencepost.histories.vocabulary.declaration import (
 
 
 class Injected(Declared, f="", section=Section.FAULTS):
-    """`f` is the kind of fault. If `error` is set, the fault was skipped.
+    """A fault of the nemesis. `f` is the kind of fault. If `error` is set, the fault was skipped.
 
     fault is its position in the schedule, and nodes are those that it hit. Fields that are not listed are the fault's
     own, as in the schedule.

@@ -64,7 +64,7 @@ class OffsetExpired(Tombstone, f="offset-expired"):
 
 
 class OffsetDeleted(Tombstone, f="offset-deleted"):
-    """Like offset-expired.
+    """A committed offset was deleted. Its fields are those of offset-expired.
 
     of is null for the group itself.
     """
@@ -348,18 +348,18 @@ class TxnResponse(Exchange, f="txn-response", section=Section.TRANSACTIONS, key=
 
 
 class TxnCoordinatorLoaded(CoordinatorEvent, f="txn-coordinator-loaded", section=Section.TRANSACTIONS):
-    """Like coordinator-loaded."""
+    """A transaction coordinator loaded its log. Its fields are those of coordinator-loaded."""
 
     loaded_to: Measured[int]
     log_end_offset: Measured[int]
 
 
 class TxnCoordinatorUnloaded(CoordinatorEvent, f="txn-coordinator-unloaded", section=Section.TRANSACTIONS):
-    """Like coordinator-unloaded."""
+    """A transaction coordinator dropped its state. Its fields are those of coordinator-unloaded."""
 
 
 class TxnOffsetsAccepted(OffsetsAccepted, f="txn-offsets-accepted", section=Section.TRANSACTIONS):
-    """Like offset-commit-accepted.
+    """A group coordinator accepted a transaction's offsets. Its fields are those of offset-commit-accepted.
 
     producer has its id and epoch.
     """

@@ -93,7 +93,9 @@ class OffsetWrite(KeyedOperation, key="group"):
 
 
 class CommitOffsets(OffsetWrite, f="commit-offsets"):
-    """`ok` locates the last record in __consumer_offsets, or has ZooKeeper's zxids. Failed topics move to refused."""
+    """Commits a group's offsets. `ok` locates the last record in __consumer_offsets, or has ZooKeeper's zxids. Failed
+    topics move to refused.
+    """
 
     offsets: Mapping[str, int] | None = None
     member: str | None = None
@@ -124,11 +126,13 @@ class OffsetFetch(KeyedOperation, key="group"):
 
 
 class FetchOffsets(OffsetFetch, f="fetch-offsets"):
-    """`ok` adds offsets, -1 for none. In ZooKeeper also the server's zxids; with dual commit, both stores."""
+    """Reads a group's committed offsets. `ok` adds offsets, -1 for none. In ZooKeeper also the server's zxids; with
+    dual commit, both stores.
+    """
 
 
 class Subscribe(KeyedOperation, f="subscribe", key="group"):
-    """`ok` adds the assignment."""
+    """Subscribes a consumer to topics. `ok` adds the assignment."""
 
     topics: Sequence[str]
     unanswered: int = 0
@@ -149,20 +153,22 @@ class DeleteOffsets(OffsetWrite, f="delete-offsets"):
 
 
 class DescribeGroup(KeyedOperation, f="describe-group", key="group"):
-    """`ok` has the partitions of each member, and the ids of the static ones."""
+    """Describes a group. `ok` has the partitions of each member, and the ids of the static ones."""
 
     members: Mapping[str, Sequence[str]] = SOME
     static: Sequence[str] = SOME
 
 
 class ListGroups(KafkaOperation, f="list-groups"):
-    """`ok` has the state of each group that one broker coordinates."""
+    """Lists groups. `ok` has the state of each group that one broker coordinates."""
 
     groups: Mapping[str, str] = SOME
 
 
 class DeleteRecords(KeyedOperation, f="delete-records", key="partition"):
-    """offset -1 is the high watermark. `ok` adds the lowest log start offset of the replicas on live brokers."""
+    """Deletes a partition's records below an offset. offset -1 is the high watermark. `ok` adds the lowest log start
+    offset of the replicas on live brokers.
+    """
 
     offset: int
     low_watermark: int = SOME
@@ -173,7 +179,9 @@ class DeleteGroup(OffsetWrite, f="delete-group"):
 
 
 class ListOffsets(Read, f="list-offsets", key="partition"):
-    """`ok` has the offset of timestamp, or of the first record that is at most ago_us old; -1 if there is none."""
+    """Looks up an offset by time. `ok` has the offset of timestamp, or of the first record that is at most ago_us old;
+    -1 if there is none.
+    """
 
     key: str
     timestamp: str = "latest"
@@ -196,7 +204,7 @@ class TopicChange(Administration, key="topic"):
 
 
 class CreateTopic(TopicChange, f="create-topic"):
-    """`ok` adds topic_id. -1 stands for the broker's default."""
+    """Creates a topic. `ok` adds topic_id. -1 stands for the broker's default."""
 
     partitions: int = -1
     replication_factor: int = -1
@@ -205,13 +213,13 @@ class CreateTopic(TopicChange, f="create-topic"):
 
 
 class CreatePartitions(TopicChange, f="create-partitions"):
-    """count is the new total."""
+    """Adds partitions to a topic. count is the new total."""
 
     count_: int
 
 
 class DeleteTopic(TopicChange, f="delete-topic"):
-    """`ok` has topic_id."""
+    """Deletes a topic. `ok` has topic_id."""
 
 
 class SettingChange(Administration):
@@ -223,7 +231,9 @@ class SettingChange(Administration):
 
 
 class AlterConfig(SettingChange, f="alter-config", key="topic"):
-    """`ok` adds repeated if an earlier attempt may still take effect. as_client: it is not sent as the super user."""
+    """Changes a setting. `ok` adds repeated if an earlier attempt may still take effect. as_client: it is not sent as
+    the super user.
+    """
 
     as_client: bool = False
 
@@ -258,15 +268,15 @@ class EntriesRead(MetadataRead):
 
 
 class DescribeConfig(EntriesRead, f="describe-config", key="topic"):
-    """`ok` has the entries."""
+    """Reads settings. `ok` has the entries."""
 
 
 class DescribeClient(EntriesRead, f="describe-client", key="user:name or client:name"):
-    """Like describe-config."""
+    """Reads what is configured for a client. `ok` has the entries."""
 
 
 class DescribeAcls(EntriesRead, f="describe-acls", key="type:name"):
-    """Like describe-config."""
+    """Reads ACLs. `ok` has the entries."""
 
 
 class AclChange(Administration, key="type:name"):
@@ -278,49 +288,51 @@ class AclChange(Administration, key="type:name"):
 
 
 class CreateAcl(AclChange, f="create-acl"):
-    """`ok` may say whether the ACL was new."""
+    """Creates an ACL. `ok` may say whether the ACL was new."""
 
     created: bool | None = None
 
 
 class DeleteAcl(AclChange, f="delete-acl"):
-    """`ok` may say whether the ACL existed. It adds repeated if an earlier attempt may still take effect."""
+    """Deletes an ACL. `ok` may say whether the ACL existed. It adds repeated if an earlier attempt may still take
+    effect.
+    """
 
     deleted: bool | None = None
     repeated: bool = False
 
 
 class DescribeTopics(MetadataRead, f="describe-topics"):
-    """`ok` has the id of each topic."""
+    """Lists the topics. `ok` has the id of each topic."""
 
     topics: Mapping[str, str] = SOME
 
 
 class ElectLeader(TopicChange, f="elect-leader", key="partition"):
-    """`ok` adds topic_id."""
+    """Requests the election of a partition's leader. `ok` adds topic_id."""
 
     election_type: str = ""
     leader: int | None = None
 
 
 class UnregisterBroker(Administration, f="unregister-broker", key="node id"):
-    """KRaft only."""
+    """Removes a broker's registration. KRaft only."""
 
 
 class AddController(Administration, f="add-controller", key="node id"):
-    """KRaft only. directory is the id of its log directory."""
+    """Adds a voter to the quorum. KRaft only. directory is the id of its log directory."""
 
     directory: Any = None
 
 
 class RemoveController(Administration, f="remove-controller", key="node id"):
-    """Like add-controller."""
+    """Removes a voter from the quorum. Its fields are those of add-controller."""
 
     directory: Any = None
 
 
 class Reassign(TopicChange, f="reassign", key="partition"):
-    """`ok` adds topic_id."""
+    """Moves a partition to other replicas. `ok` adds topic_id."""
 
     replicas: Sequence[int] | None = None
 
@@ -348,7 +360,7 @@ class FinalRead(Read, f="final-read", key="partition"):
 
 
 class FinalOffsets(OffsetFetch, f="final-offsets"):
-    """Like fetch-offsets, after the heal."""
+    """Reads a group's committed offsets after the faults have ended. Its fields are those of fetch-offsets."""
 
 
 class TransactionalOperation(KeyedOperation, key="transactional id"):
@@ -362,13 +374,13 @@ class TransactionalOperation(KeyedOperation, key="transactional id"):
 
 
 class InitTransactions(TransactionalOperation, f="init-transactions"):
-    """producer is a unique name."""
+    """Starts a transactional producer. producer is a unique name."""
 
     timeout_us: int
 
 
 class Txn(TransactionalOperation, f="txn"):
-    """`ok` means committed.
+    """Runs one transaction. `ok` means committed.
 
     Every completion adds sends (partition, id and offset), the unsent records that the client refused, the records of
     each poll, the offsets, the partition and offset of each output's input, and how and when the application first

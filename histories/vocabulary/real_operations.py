@@ -25,7 +25,7 @@ class AppRequest(Operation, section=Section.APPLICATION_OPERATIONS, key="group")
 
 
 class AppProduce(AppRequest, f="app-produce", key="partition"):
-    """producer has its id, epoch and base sequence. `ok` adds base_offset."""
+    """An application's producer sent a batch. producer has its id, epoch and base sequence. `ok` adds base_offset."""
 
     batch: str
     count_: int
@@ -66,7 +66,7 @@ class AppLeave(AppRequest, f="app-leave"):
 
 
 class AppCommit(AppRequest, f="app-commit"):
-    """`ok` moves the partitions that failed to refused."""
+    """An application's consumer committed offsets. `ok` moves the partitions that failed to refused."""
 
     offsets: Mapping[str, int]
     member: str
@@ -97,21 +97,21 @@ class AppAssignment(AppRequest, f="app-assignment"):
 
 
 class AppInitProducer(AppRequest, f="app-init-producer", key="transactional id"):
-    """`ok` adds the producer's id and epoch."""
+    """An application's producer asked for its id. `ok` adds the producer's id and epoch."""
 
     timeout_ms: int | None = None
     producer: tuple[int, int] = SOME
 
 
 class AppEndTransaction(AppRequest, f="app-end-transaction", key="transactional id"):
-    """Commits or aborts."""
+    """An application's producer committed or aborted a transaction."""
 
     producer: tuple[int, int]
     commit: bool
 
 
 class ZnodeOperation(Operation, section=Section.ENSEMBLE_OPERATIONS):
-    """In mode `zookeeper` the key is a znode, and `value` is its data.
+    """An operation of a ZooKeeper client. In mode `zookeeper` the key is a znode, and `value` is its data.
 
     An `ok` has the client's session if it is certain. If ZooKeeper returns them, it also has the znode's version, the
     zxid of its last change and its owner (a session, or 0).

@@ -19,7 +19,9 @@ class AlterGroupConfig(KeyedOperation, f="alter-group-config", key="group"):
 
 
 class SharePoll(KeyedOperation, f="share-poll", key="share group"):
-    """`ok` adds the offset, id and delivery count of each record. final: it drains the group after the faults."""
+    """Polls as a member of a share group. `ok` adds the offset, id and delivery count of each record. final: it drains
+    the group after the faults.
+    """
 
     consumer: str
     topics: Sequence[str]
@@ -104,7 +106,9 @@ StoredRanges = Sequence[tuple[int, int, bool, int]]
 
 
 class ShareLoaded(ShareLeaderEvent, f="share-loaded"):
-    """It got the state: ranges that are finished or not, with counts. Without a stored start, reset gave one."""
+    """A partition's leader got a share group's state: ranges that are finished or not, with counts. Without a stored
+    start, reset gave one.
+    """
 
     start_offset: Measured[int]
     reset: str | None
@@ -112,7 +116,7 @@ class ShareLoaded(ShareLeaderEvent, f="share-loaded"):
 
 
 class ShareUnloaded(ShareLeaderEvent, f="share-unloaded"):
-    """It forgot the state and its locks. `error` says why."""
+    """A partition's leader forgot a share group's state and its locks. `error` says why."""
 
 
 class ShareLockEvent(ShareLeaderEvent):
@@ -124,27 +128,29 @@ class ShareLockEvent(ShareLeaderEvent):
 
 
 class ShareAcquired(ShareLockEvent, f="share-acquired"):
-    """It locked ranges for a member. Each has its delivery count."""
+    """A partition's leader locked ranges for a member. Each has its delivery count."""
 
     ranges: Sequence[tuple[int, int, int]]
     read_committed: bool
 
 
 class ShareAcknowledging(ShareLockEvent, f="share-acknowledging"):
-    """It took a member's acknowledgements, and began to write them. Those below the start offset are left out."""
+    """A partition's leader took a member's acknowledgements, and began to write them. Those below the start offset are
+    left out.
+    """
 
     ranges: Sequence[tuple[int, int, str]]
 
 
 class ShareAcknowledged(ShareLeaderEvent, f="share-acknowledged"):
-    """It confirmed acknowledgements, or with `error` gave up on their write."""
+    """A partition's leader confirmed acknowledgements, or with `error` gave up on their write."""
 
     member: str
     ranges: Sequence[tuple[int, int, str]]
 
 
 class ShareReleased(ShareLeaderEvent, f="share-released"):
-    """Without an acknowledgement, it archived ranges (true) or made them available (false)."""
+    """Without an acknowledgement, a partition's leader archived ranges (true) or made them available (false)."""
 
     why: Literal["expiry", "session", "no record"]
     ranges: Sequence[tuple[int, int, bool]]
@@ -176,7 +182,7 @@ class ShareStatesLoaded(ShareCoordinatorEvent, f="share-states-loaded"):
 
 
 class ShareStateChanged(ShareCoordinatorEvent, f="share-state-changed"):
-    """It changed or deleted the state of `group:topic id:partition`, or wrote a snapshot of it."""
+    """A share coordinator changed or deleted the state of `group:topic id:partition`, or wrote a snapshot of it."""
 
     share_partition: str
     why: Literal["initialize", "reset", "read", "write", "delete", "snapshot"]
@@ -185,6 +191,6 @@ class ShareStateChanged(ShareCoordinatorEvent, f="share-state-changed"):
 
 
 class ShareStatesPruning(ShareCoordinatorEvent, f="share-states-pruning"):
-    """It will delete its log below needed_offset, once everything so far is committed."""
+    """A share coordinator will delete its log below needed_offset, once everything so far is committed."""
 
     needed_offset: int
