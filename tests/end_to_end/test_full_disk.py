@@ -15,7 +15,7 @@ from fencepost.harness.property.context import context
 from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.search.branching.rarity import Guidance
-from fencepost.harness.search.hunt import _hunted
+from fencepost.harness.search.hunt import _result_of
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking import shrink_failures
@@ -109,6 +109,6 @@ def test_a_campaign_goes_on_and_shrinks_what_it_could_not_store(tmp_path: Path) 
     campaign = Campaign(order, [outcome])
     (shrunk,) = shrink_failures(campaign, 1.0, lambda _: None).values()
     assert (shrunk.rule, shrunk.unstored) == ("LeaderCompleteness", f"{tmp_path}: {WHY}")
-    hunted = _hunted(find_bug("KAFKA-1211", "kraft"), campaign, 1.0, lambda _: None)
+    hunted = _result_of(find_bug("KAFKA-1211", "kraft"), campaign, 1.0, lambda _: None)
     assert (hunted.rule, hunted.interrupted) == ("LeaderCompleteness", False)
     assert hunted.unstored == (f"{tmp_path}: {WHY} (1 run)", f"{tmp_path}: {WHY}")
