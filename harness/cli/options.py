@@ -390,9 +390,9 @@ def typed_command() -> str:
     if users := context and context.params.get(USER.name):
         words = users.hidden_in(words)
     if context and context.command.name in ("exec", "cluster", "client"):
-        from fencepost.harness.application.processes.command_secrets import without_command_secrets
+        from fencepost.harness.cli.typed_secrets import without_typed_secrets
 
-        words = without_command_secrets(words)
+        words = without_typed_secrets(words, context.params.get("words") or ())
     return shlex.join(["fencepost", *words])
 
 

@@ -13,6 +13,7 @@ import click
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.cli.options import typed_command
+from fencepost.harness.cli.typed_secrets import PUBLIC_OPTIONS
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.store import RECORDING, add_to_results
 
@@ -38,17 +39,17 @@ def narrowed_command(selection: Sequence[str] = (), without: Collection[str] = (
     declared = [option for option in command.params if isinstance(option, click.Option)]
     options = {name: option for option in declared for name in (*option.opts, *option.secondary_opts)}
     typed = shlex.split(typed_command())[2:]  # without "fencepost exec"
-    kept = []
+    kept: list[str] = []
     # Filter our own options, up to the start of the application's command.
     while typed and typed[0].startswith("-") and typed[0] != "--":
         name, equals, _ = typed[0].partition("=")
         option = options.get(name)
         length = 1 if option is None or option.is_flag or equals else 2
         if option is None or {*without, *_OF_SERIES}.isdisjoint(option.opts):
-            kept += typed[:length]
+            kept += typed[:length] if name in PUBLIC_OPTIONS else map(without_secrets, typed[:length])
         del typed[:length]
     kept += [flag for flag in flags if flag not in kept]
-    return shlex.join(["fencepost", str(command.name), *selection, *map(without_secrets, [*kept, *typed])])
+    return shlex.join(["fencepost", str(command.name), *selection, *kept, *map(without_secrets, typed)])
 
 
 def store_retests(retests: Iterable[Retest]) -> None:
