@@ -19,7 +19,14 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_in, violations_of
-from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, other_code, plugin_options, plugins_in
+from fencepost.harness.simulation.plugins.plugin import (
+    Plugin,
+    functions_in,
+    other_code,
+    plugin_options,
+    plugins_in,
+    waived_rules,
+)
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.user_rule import require_code
 
@@ -68,6 +75,8 @@ def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, st
         return None, ""
     if rules & stored_rules:
         return True, ": the failure remains"
+    if waived := stored_rules.intersection(waived_rules(result.spec.plugins)):
+        return None, f": the failure may remain, because the plugin waives {min(waived)}"
     if any(gap.kind.reported in _CUT_SHORT for gap in result.gaps):
         return None, ": it is not known whether the failure remains"
     return False, ": the failure is gone, but another rule breaks" if rules else ": the failure is gone"

@@ -175,6 +175,15 @@ def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, m
     assert not Path("loaded").exists()
 
 
+def test_replay_does_not_take_a_waiver_for_a_fix(fencepost: Command) -> None:
+    Path("mine.py").write_text(Path("repaired.py").read_text().replace("waives", "_unused"))
+    pause = {"kind": "pause", "at": "800ms", "duration": "2s", "target": "follower orders-0"}
+    Path("kill.json").write_text(json.dumps([pause]))
+    assert fencepost(*ONE_RUN, *MINE)[0] == 1
+    shutil.copy("repaired.py", "mine.py")
+    assert "may remain, because the plugin waives NoEarlyTimeout" in " ".join(fencepost("replay", *MINE)[1].split())
+
+
 def test_a_failure_that_needs_no_change_says_so(fencepost: Command) -> None:
     rule = "@user_rule\ndef never(events, check): check(False, events[0])"
     write(f"{rule}\nclass Mine(Partition):\n def flush_messages(self): print('hello'); return 1")
