@@ -41,7 +41,8 @@ def run_campaign(
     resume: begin with the results of an interrupted run of this campaign, if there is one.
     counted: gets each outcome in the order of the cases, up to the first that is missing.
     on_round: is called when a round begins.
-    confirms_alone: a failure beside other runs counts only once its cause has recurred without them.
+    confirms_alone: a case that fails while others run in parallel may only have suffered from their load. If this is
+        set, it counts only once a failure with the same cause has occurred with nothing else running.
     Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
     failure to store a file is only noted in `unstored`.
     """

@@ -67,7 +67,8 @@ class Round(NamedTuple):
     cases: each is taken when a worker is free for it. `NotYet` says that the next must wait for an outcome.
     size: the most cases that it has.
     is_limited: they count for the time limit and for `most_failures`.
-    share: after this part of the time limit, its other cases are left out. The next round gets at least the rest.
+    share: the fraction of the campaign's time limit that this round may use. Cases that have not started by then are
+        left out, and the next round gets at least the remaining fraction.
     on_counted: gets each outcome, in the order of the cases.
     """
 
@@ -87,15 +88,15 @@ class Round(NamedTuple):
 class SystemInfo(NamedTuple):
     """What a campaign must know of the system under test.
 
-    name: that of its files, and of its JUnit cases.
-    mode, bugs: those of the cluster.
+    name: used in the names of the campaign's files and JUnit cases.
+    mode, bugs: the cluster's mode, and the known bugs that are switched on.
     draw_from: the kinds from which faults are generated, as `--faults` names them; None if the faults are given.
     is_exact: a case always has the same result.
     has_summary: the campaign stores a summary of its seeds.
-    has_journal: it can be resumed.
+    has_journal: the campaign writes each result to a journal, so it can be resumed.
     overtime_s: how long the runs may go on after the time limit.
-    cuts_runs_off: it ends its runs at the time limit, which are then UNKNOWN.
-    spec: what each seed of a simulation runs; None for any other subject.
+    cuts_runs_off: runs that are still going at the time limit are stopped, and are UNKNOWN.
+    spec: what each seed of a simulation runs; None for any other system under test.
     """
 
     name: str

@@ -41,7 +41,8 @@ class SeedOutcome:
     gaps: why the verdict cannot be `valid`, for example because no fault was injected.
     claims: what the run was to show, and how far it has.
     notes: what the run did not test, a line each.
-    faults: the schedule, in the form of the campaign's subject: what it tests instead of the model, such as a program.
+    faults: the run's schedule, if the campaign tests something other than the model, such as a program. That system
+        under test (the campaign's subject) chooses the format.
     states: the ids of the states that it or its branches reached, and that were not common.
     branches: those that were tried. If one has failed, the verdict, violations, claims and directory are its own.
     refusals: how often each fencing check of the run refused something, also in branches.
@@ -51,7 +52,7 @@ class SeedOutcome:
     replay: the command that repeats the stored run, if that is not `fencepost replay`.
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
-    private: more of it, which may hold the user's records, and so is not in the journal.
+    private: like `extra`, but not written to the journal, because it may hold the user's records.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
@@ -98,7 +99,7 @@ class SeedOutcome:
 
     @property
     def first_rule(self) -> str | None:
-        """The rule that the run broke first at the lowest layer, if any."""
+        """The broken rule that is the likeliest root cause, if any: the first one in the order of `lowest_first`."""
         return lowest_first(self.violations)[0].rule if self.violations else None
 
     @property

@@ -83,7 +83,7 @@ class SystemUnderTest(ABC):
     def finding_of(self, failure: SeedOutcome) -> AnnouncedFailure | None:
         """Return the line and the cause with which a failure is announced at once, or None for no announcement.
 
-        Only an announced failure can be repeated alone.
+        Only an announced failure can be confirmed by running its case again with nothing else running (see `Suspects`).
         """
         return None
 
@@ -185,7 +185,7 @@ class Campaign:
     series: the claims and verdicts of all seeds.
     losses_by_design: reason -> their number.
     coverage, downtime, branches, refusals: sums over all seeds. `refusals` are those of fencing checks.
-    common_notes: the notes that every seed has, but for their numbers.
+    common_notes: the notes that every seed has. Notes that differ only in the numbers in their text count as equal.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
     error: the one that has ended it, or None.

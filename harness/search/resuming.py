@@ -36,7 +36,10 @@ class Resumption:
         self._seeds: Iterator[SeedOutcome] = takewhile(_is_complete, seeds)
 
     def take(self, name: str | None, number: int) -> SeedOutcome | None:
-        """Return the result of a case, or None. Ask for seeds in their order; none is known after a missing one."""
+        """Return the outcome that the interrupted campaign had for a case, or None if the case must run.
+
+        name: None for a seed. Ask for seeds in ascending order. Once one is missing, all later ones give None too.
+        """
         if name is not None:
             return replace(self.named.pop(name), seed=number) if name in self.named else None
         outcome = next(self._seeds, None)

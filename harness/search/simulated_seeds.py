@@ -29,7 +29,7 @@ class SimulatedSeeds(SystemUnderTest):
 
     spec: what every seed runs. Its own seed is ignored.
     branches: how many copies of each seed's run are continued with further faults.
-    plain_seeds: so many seeds get no branches, and later ones only if they are unusual. With 0, all get them.
+    plain_seeds: the number of seeds at the start that get no branches (see `Rarity`). With 0, every seed gets branches.
     """
 
     spec: RunSpec

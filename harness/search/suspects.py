@@ -1,7 +1,10 @@
 """The failures of a campaign that do not count yet.
 
-A worker may report a failure before it confirms that, and one that came beside other runs may have to recur alone. A
-failure that is never confirmed is UNKNOWN with what was seen: it is neither dropped nor held against the subject.
+There are two reasons to wait. A worker may report a failure early, while it is still confirming it. And a case that
+failed while others ran in parallel may have to fail again with nothing else running.
+
+A failure that is never confirmed becomes UNKNOWN, with a description of what was seen. So it is neither dropped nor
+blamed on the system under test.
 """
 
 from collections.abc import Collection, Hashable
@@ -16,7 +19,10 @@ from fencepost.harness.search.results import Campaign
 
 
 def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
-    """Return a failure as UNKNOWN, with its violation and its story. `why` completes "RULE failed, but"."""
+    """Turn a failure that could not be confirmed into an UNKNOWN outcome, which keeps its violations in `extra`.
+
+    why: the end of the sentence "RULE failed, but ...".
+    """
     violation = failure.violations[0]
     gap = Gap(GapKind.UNFINISHED, f"{violation.rule} failed, but {why}. {violation.message}")
     extra = failure.extra | {UNCONFIRMED: [violation.to_data() for violation in failure.violations]}
@@ -26,8 +32,9 @@ def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
 class Suspects:
     """Holds failures back until they are confirmed, and announces each new cause in `campaign.announcements`.
 
-    confirms_alone: a failure beside other runs counts only once its cause has recurred without them.
-    waiting: the cases that are to be repeated alone, each with the outcome that it had beside others.
+    confirms_alone: a case that failed while others ran in parallel counts only once a failure with the same cause has
+        occurred with nothing else running.
+    waiting: the cases that must be repeated for that reason, each with its first outcome.
     """
 
     def __init__(self, campaign: Campaign, confirms_alone: bool) -> None:
@@ -86,7 +93,10 @@ class Suspects:
         return outcome
 
     def begin_repetition(self, outcome: SeedOutcome) -> bool:
-        """Return whether a case that has waited is to run again. Otherwise its cause has recurred meanwhile."""
+        """Return whether a case from `waiting` must still be repeated, and if so note that it starts.
+
+        It need not be if another case has meanwhile shown the same cause with nothing else running.
+        """
         is_due = self._key(outcome) not in self._recurred
         failure = self._seen.pop(outcome.seed)
         if is_due:

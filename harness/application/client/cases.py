@@ -61,9 +61,10 @@ _REPEATED = {
 class _Step(NamedTuple):
     """A Kafka request that a library's sweep fails in several ways: one row of its results.
 
-    suffix: tells it from the first row of its request. Such a row has only `columns`.
-    cause: the fault without which the request does not come.
-    is_loaded: its suffix is a `Load`, whose request must be hit.
+    suffix: added to the row's name if the same request has several rows.
+    cause: a fault that makes the library send this request, if it would not do so otherwise.
+    columns: the ways in which the request is failed, if the row has a suffix.
+    is_loaded: the suffix names a `Load`, such as large records, and the fault must hit the request with that load.
     """
 
     request: Request
@@ -137,7 +138,8 @@ def _failures(target: RoleTarget, request: Request) -> Failures:
 def _occurrence(title: str) -> int:
     """Return which request of this API is to fail, counted from 1.
 
-    A recurring request fails only once the library has some state. The driver commits its third transaction.
+    Of a request that is sent again and again, the first few succeed, so that the library has some state to lose. For
+    transactions the third is chosen, because the driver commits that one.
     """
     return WARM if title in ("Produce", "Fetch") else 3 if title in WORK or title.endswith("Heartbeat") else 1
 
@@ -208,9 +210,10 @@ def _step_faults(target: RoleTarget, request: Request) -> Iterator[StepFault]:
 
 
 def _slow_errors(failures: Failures) -> Iterator[StepFault]:
-    """Yield errors behind which later batches are in flight. These meet a gap in the sequence numbers.
+    """Yield faults that answer a Produce request with a delayed error, and do not append its batch.
 
-    After an indeterminate error, that happens if the leader has truncated the batch meanwhile.
+    During the delay, the producer sends further batches, in whose sequence numbers the broker finds a gap. Errors that
+    may follow an append are included: in real Kafka, the gap arises if the leader has truncated the batch meanwhile.
     """
     retriable = [error for error in failures.request.errors if error.error_class is ErrorClass.RETRIABLE]
     definite = [error_case for error_case in retriable if not error_case.is_applied]

@@ -221,7 +221,11 @@ class Conductor:
         return now_us - since_us > limit_us(wire) and self._give_up("the cluster had not recovered")
 
     def _faults_end_us(self) -> int:
-        """Return when the last fault ends, or when one begins that has a time or is to last."""
+        """Return the time until which the run must go on for the sake of its faults.
+
+        That is the latest of: the end of each temporary fault, the start of a fault that keeps a broker down, and the
+        start time of each fault that is still scheduled.
+        """
         wire = self._reports.wire
         ends_us = [
             fault.event.time_us if is_outage(fault, self._reports) else end_of(fault, wire)
@@ -247,7 +251,10 @@ class Conductor:
     # --- the cluster --------------------------------------------------------------------------------------------------
 
     def _has_replicas(self, spare: int) -> bool:
-        """Return whether every partition has a leader, and an ISR of running brokers with so many to spare."""
+        """Return whether every partition has a leader, and a large enough ISR in which all brokers run.
+
+        spare: how many members the ISR must have beyond min.insync.replicas.
+        """
         brokers, partitions = set(self._execution.view.running_brokers()), self._execution.view.replicas().values()
         return bool(partitions) and all(
             partition.leader is not None

@@ -49,7 +49,7 @@ def secrets_in(properties: Mapping[str, str]) -> list[str]:
 
 
 def hiding_secrets(properties: Mapping[str, str]) -> AbstractContextManager[None]:
-    """Keep these properties' secrets out of what is kept of a driver's output, as those of `--user` are."""
+    """Return a context in which the secret values of these client properties are masked in a driver's output."""
     return hiding(secrets_in(properties))
 
 

@@ -78,10 +78,10 @@ def jobs_of(
 ) -> list[Job]:
     """Return the role, settings and steps of each instance of the driver, for one seed.
 
-    A second member of a group causes rebalances, which also end some stalls.
-
-    is_plain: no group has one, and no job has unusual habits. That is for the sweep and the run that tries the driver.
-    calls: those that the driver knows.
+    Only some seeds give a group a second member. It causes rebalances, but these can also hide a stall by ending it.
+    is_plain: each group has one member, and the library is called only in the usual ways. This is for the sweep, and
+        for the trial run of the driver.
+    calls: the optional ways to call the library that the driver supports.
     """
     rng = Stream(seed, "driver jobs")
     members = {
@@ -209,7 +209,8 @@ def describing_job(properties: Mapping[str, str]) -> Job:
 def _job(rng: Stream, role: Role, member: int) -> Job:
     """Generate the settings and steps for one instance of the driver.
 
-    The first consumer stays and commits by itself, so that every run has such commits and can show a stall.
+    The first consumer is never closed, and does not use auto-commit. So every run has explicit commits, and a consumer
+    that lives long enough to show a stall.
     """
     is_second_consumer = role is Role.CONSUMER and member > 0
     producer = _PRODUCER | {"linger.ms": rng.choice((0, 5, 50)), "compression.type": rng.choice(("none", "gzip"))}
@@ -256,7 +257,7 @@ def _producer_steps(rng: Stream) -> list[dict[str, Any]]:
 def _reading_steps(rng: Stream, role: Role) -> list[dict[str, Any]]:
     """Generate when a consumer or a pipeline polls, pauses and commits.
 
-    The second transaction writes its records and is aborted, so that every run has one.
+    The second transaction always writes its records and is then aborted, so that every run has an aborted transaction.
     """
     commits_in_6 = 5 if role is Role.PIPELINE else 3
     return [

@@ -1,4 +1,8 @@
-"""What the runs of a library have shown beside their verdicts: fatal errors, storms, busy loops and flaws of Kafka."""
+"""Collects what a client library did that is worth reporting, but is no violation.
+
+That is a fatal error, a request storm (one request repeated without a pause), a busy loop, or damage that a known flaw
+of Kafka has caused.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -68,7 +72,8 @@ class Sightings:
     def add_rows(self, screen: Screen, has_failed: bool) -> None:
         """Print the first fatal error, request storm and busy loop, and the others if there is room.
 
-        After a failure, the fatal errors give up their room.
+        has_failed: the test has found a violation. Fatal errors are then shown only with --verbose, which leaves more
+            of the screen for that violation.
         """
         if self._flawed:
             screen.caveats("by design", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])

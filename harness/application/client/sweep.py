@@ -38,8 +38,8 @@ _SHARE = 0.75
 class SweepingSubject(ApplicationSubject):
     """A client library under test: it gets the cases of its sweep, and then generated faults.
 
-    is_limited: the cases count for the time limit. Otherwise that begins after them.
-    is_demanded: the campaign cannot be VALID without all of them.
+    is_limited: the sweep's cases count against the time limit. Otherwise the limit's clock starts after the sweep.
+    is_demanded: the campaign cannot be VALID unless every case of the sweep has run.
     """
 
     cases: Sequence[SweepCase]

@@ -45,9 +45,9 @@ def outcomes_of(run: RunResult) -> dict[str, Any]:
 class GuaranteeRow(NamedTuple):
     """How one guarantee of a client library has fared in all runs.
 
-    held, violated: in how many runs.
-    compared: the reports in all.
-    reason: why it is not applicable.
+    held, violated: the number of runs with that result.
+    compared: how many of the driver's reports were checked against the guarantee, summed over all runs.
+    reason: why the guarantee does not apply to this library, or None.
     """
 
     role: str
@@ -141,7 +141,10 @@ def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:
 
 
 def _why_not_applicable(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> str | None:
-    """Return why a guarantee applies in no run, or None. A run that had its client gives the best reason."""
+    """Return why a guarantee applies in no run, or None if it applies in some.
+
+    If possible, the reason comes from a run that had the kind of client that the guarantee is about.
+    """
     if not runs or not all(run["not_applicable"].get(rule.name) for run in runs):
         return None
     with_role = (run for run in runs if GUARANTEES[rule].role in run.get("roles", ()))

@@ -1,4 +1,7 @@
-"""How the driver's job differs in a case of the sweep. A run is stored with its name, so the name says it."""
+"""How the driver's job in a case of the sweep differs from the usual job.
+
+The differences are encoded in the case's name, because that name is stored with the run.
+"""
 
 from enum import StrEnum
 from typing import NamedTuple

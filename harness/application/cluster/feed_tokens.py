@@ -28,7 +28,11 @@ def with_renewal(feed: Feed) -> Feed:
 
 
 def with_tokens(feed: Feed) -> Feed:
-    """Return a feed without a pipeline with new ids in its samples, or at least with a header that has one."""
+    """Return the feed, changed so that each of its inputs has a unique id by which it can be found in the output.
+
+    This is for feeds without a declared pipeline. If the values have no placeholder for an id, the samples' likeliest
+    id field gets new values. A header with the id is added too, unless another template of the record has the id.
+    """
     have_ids = [bool(ID_PLACEHOLDER.search(sample.text)) for sample in feed.samples.first(COMPARED_SAMPLES)]
     if ID_PLACEHOLDER.search(feed.value.text) or (have_ids and feed.value == WHOLE_SAMPLE and all(have_ids)):
         return feed
@@ -54,7 +58,10 @@ def id_fields(records: Sequence[Mapping[str, str]]) -> list[str]:
 
 
 def differs_in_all(records: Sequence[Mapping[str, str]], name: str) -> bool:
-    """Return whether each record has another value in a field. One that repeats is a customer or a product."""
+    """Return whether all records have this field, and no two have the same value in it.
+
+    A field whose values repeat cannot identify a record. It may be the id of a customer or a product.
+    """
     return len({fields[name] for fields in records if name in fields}) == len(records)
 
 
@@ -75,7 +82,10 @@ def _with_likeliest_id(feed: Feed) -> Feed:
 
 
 def _with_copies(samples: Samples, name: str) -> tuple[IdPlace, ...]:
-    """Return a field of the value, and the key, headers and fields that equal it in all samples."""
+    """Return all places in which the samples have an id, given the name of one such field in their value.
+
+    The key, a header or another field counts as a copy of the id if it equals that field in all samples.
+    """
     every = compared_fields(samples)
     if not (records := [fields for fields in every if name in fields]):
         raise InputError(f"unique: no sample has the field {name!r:.60}; {did_you_mean(name, every[0])}")

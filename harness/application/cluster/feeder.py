@@ -40,7 +40,8 @@ def least_us(feeds: Sequence[Feed]) -> int:
 class Feeder:
     """Writes the feeds in a thread, as a context manager. Records that a fault delays are written late, once.
 
-    duration_us: how long it writes. With None it goes on until after the recovery, of which `steer` tells it.
+    duration_us: how long it writes. With None it goes on until after the application has recovered from the faults,
+        which the owner reports by calling `steer`.
     is_amount_fixed: without a duration, it holds its last records back until then, instead of writing more.
     sender: needed if a feed has an endpoint. It is closed at the end.
     failure: why it has given up, or None.

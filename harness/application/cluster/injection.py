@@ -96,7 +96,11 @@ class FaultScheduler:
 
 
 def _with_scenarios(fault: PlannedFault, deployment: Deployment) -> Sequence[Fault | Occurrence]:
-    """Read `SCENARIO`, `SCENARIO:SERVICE` and `SCENARIO:GROUP`. A crash without a name hits each pipeline's service."""
+    """Turn a scenario's name into its occurrences, each aimed at a service or a group. Other faults stay as they are.
+
+    The forms are `SCENARIO`, `SCENARIO:SERVICE`, `SCENARIO:DEPENDENCY` and `SCENARIO:GROUP`. A crash scenario in the
+    first form occurs once for each service that has a pipeline.
+    """
     if not isinstance(fault, str):
         return [fault]
     name, _, label = fault.partition(":")

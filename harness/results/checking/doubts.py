@@ -26,10 +26,12 @@ _WITH_PLAIN_READS = (*SESSION_MODELS, "set-full", "total-queue", "pn-counter")
 def disagreement(
     doubts: Sequence[Doubt], was_violated: bool, is_violated: Callable[[dict[str, ResultMeaning]], bool]
 ) -> str | None:
-    """Return a gap if the verdict depends on what an ambiguous result means; it names the option that settles it.
+    """Return a reason for UNKNOWN if the verdict depends on how an ambiguous result is read; otherwise None.
 
-    was_violated: the verdict with the meanings that were assumed.
-    is_violated: checks the history with these meanings for the results of some functions.
+    The reason names the option with which the user can say what the result means.
+    doubts: the functions of the history whose results are ambiguous, each with its other possible meanings.
+    was_violated: whether the check found a violation with the meanings that it assumed.
+    is_violated: checks the history again, given a mapping from function names to other meanings.
     """
     choices = [
         {doubt: meaning for doubt, meaning in zip(doubts, meanings, strict=True) if meaning}

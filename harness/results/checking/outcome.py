@@ -22,8 +22,10 @@ _MANY_OBJECTS = 20_000
 class SearchedHistory:
     """A history that was checked for linearizability.
 
-    is_whole: all operations are one part, whatever the model's `partition` says.
-    counterexamples: by part, with the moments of `calls` and `operations`. Those of `analysis` have the file's times.
+    is_whole: the operations were checked as one object, and not split by key with the model's `partition`.
+    counterexamples: one for each key that is not linearizable. Like `calls` and `operations`, they have the logical
+        times that the search uses.
+    analysis: the result for the user, whose counterexamples have the times of the file.
     """
 
     calls: Sequence[Call]
@@ -40,7 +42,7 @@ class CheckOutcome:
     """The results of a history's check so far. They are kept even if the check ends early.
 
     data: in the end, the report as `--json` prints it.
-    nemesis: its lines, by their positions among all events.
+    nemesis: the history's lines about faults, by their positions among all events.
     """
 
     data: dict[str, Any]

@@ -81,9 +81,11 @@ def as_users_code(model: object) -> Iterator[None]:
 
 
 def can_reject(model: Model, operations: Sequence[Operation]) -> bool:
-    """Return whether the model rejects one of these operations in some state, or with another result.
+    """Return whether a user's model can reject anything at all. One that cannot would pass every history.
 
-    A `step` that returns False or (False, state), as in Porcupine, makes every history linearizable.
+    This catches a common mistake: a `step` that tries to reject by returning False or (False, state), as in Porcupine.
+    Fencepost takes that value for the next state. To find out, some of the history's operations are tried in several
+    states, and with other results than the recorded ones.
     """
     counts = Counter[str]()
     tried: list[Operation] = []

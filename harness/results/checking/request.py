@@ -74,7 +74,10 @@ class CheckRequest:
 
 
 def without_answers_option(request: CheckRequest) -> tuple[CheckRequest, str | None]:
-    """Return the request without the option `negative_answers`, and its value. It applies to reading the history."""
+    """Split off the option `negative_answers`: return the request without it, and its value or None.
+
+    That option says how the history is read, whereas all others go to the model. Raises InputError if it is invalid.
+    """
     others, chosen = [], None
     for text in request.options:
         name, _, value = text.partition("=")

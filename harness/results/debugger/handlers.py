@@ -23,7 +23,11 @@ class Handler(NamedTuple):
 
 
 def handlers_of(run: StoredRun, at: Event | Message, is_sent: bool = False) -> list[Handler]:
-    """Return the calls that recorded an event or sent a message, or that were given a message; the outermost first."""
+    """Return the model's functions that dealt with an event or a message, the outermost first.
+
+    For an event, this is the call stack that recorded it. For a message, it is the functions that got the message as an
+    argument or, with `is_sent`, the call stack that sent it.
+    """
     step = run.trace.step_of(at.index) if isinstance(at, Event) else at.sent_step if is_sent else at.read_step
     time_us = run.trace.time_us(step)
     execution = run.checkpoints.run_before(time_us - 1, list(run.events))

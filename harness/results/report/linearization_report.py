@@ -44,7 +44,11 @@ class _Row(NamedTuple):
 
 
 class _Order(NamedTuple):
-    """A linearization of some operations: the first `shared` steps of the key's first one, then (row, state)."""
+    """One legal order of some of a key's operations.
+
+    shared: how many steps at its start equal those of the key's first order. They are not stored again.
+    steps: the steps after those, each as (the operation's row, the model's state after it).
+    """
 
     shared: int
     steps: list[tuple[int, str]]

@@ -27,9 +27,11 @@ class FaultSpan:
 
 
 def fault_spans(lines: Iterable[tuple[int, HistoryOp]], is_recording: bool) -> list[FaultSpan]:
-    """Return the faults of the nemesis' lines, which come with their positions.
+    """Pair the nemesis' lines that start and stop a fault, and return the faults.
 
-    is_recording: each line is a fault of its own, because nothing is known about the user's names.
+    lines: each with its position in the history.
+    is_recording: the history was recorded by a user's test, whose names for faults need not follow Jepsen's. Nothing is
+        paired then, and each line is a fault of its own.
     """
     faults: list[FaultSpan] = []
     running: dict[tuple[str, ...], list[FaultSpan]] = {}

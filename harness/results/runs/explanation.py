@@ -84,7 +84,10 @@ def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
 def _experiments(
     result: RunResult, causes: Causes, violation: ReportedViolation, budget: Budget
 ) -> tuple[list[Experiment], int]:
-    """Repeat the failure with one change at a time. Return the results, and how many changes have none."""
+    """Repeat the failing run with one change at a time, such as a fault less.
+
+    Return the results, and the number of changes without a result, for example because the budget ran out.
+    """
     history_index, time_us = causes.history_index, violation.time_us
     faults = {fault.fault or 0 for fault in history_index.faults if fault.time_us <= time_us}
     changes = list(variations(result.spec, history_index, time_us))

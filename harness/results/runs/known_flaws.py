@@ -1,11 +1,12 @@
 """Confirms a known flaw as the cause of a simulated run's violations, by running the spec with the flaw repaired.
 
-Checkers see only that the flaw's preconditions are in the history. The repaired model too has one flaw: KAFKA-17754.
-A new producer epoch for each transaction repairs it, and leaves the brokers with their protocol and their other bugs.
+A flaw is a bug that real Kafka has. One is in the model even without `--as-released`: KAFKA-17754, in which a late
+EndTxn ends the producer's next transaction.
 
-A flaw is a defect that real Kafka has, and that the simulated Kafka (the model) therefore has too. In this one, a late
-EndTxn ends the producer's next transaction. A checker that suspects it puts a sentence into the violation's `flaw` and
-into its message. If the repaired run still fails, that sentence could hide another bug, so it is removed.
+A checker can only suspect this flaw, from its preconditions in the history. It then puts a sentence into the
+violation's `flaw` and into its message. To test the suspicion, the spec is run again with producers that get a new
+epoch for each transaction. That repairs the flaw without changing the brokers, so any other bug stays. If this run does
+not pass, the sentence could hide another bug, and is removed.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -24,8 +25,10 @@ _CONFIRMED = "The run passes with a new producer epoch for each transaction, whi
 
 
 def confirm_flaws(spec: RunSpec, results: Sequence[Result], passes: Callable[[RunSpec], bool]) -> None:
-    """Test whether the flaw that a violation names is its cause. Confirm that in the message, or remove the name.
+    """Test whether KAFKA-17754 has really caused the violations that name it, and update them in `results`.
 
+    The spec is run again with a new producer epoch for each transaction. If it then passes, their messages say so.
+    Otherwise they no longer name the flaw. Either way, they remain violations.
     spec: the complete spec of the run.
     passes: runs a spec, and returns whether it is VALID.
     """
@@ -46,7 +49,12 @@ def _settled(violation: Violation, is_confirmed: bool) -> Violation:
 
 
 def doubt_about(spec: RunSpec, fails: Callable[[RunSpec], bool]) -> Gap | None:
-    """Return a reason for UNKNOWN if the spec fails only with a flaw that real servers have not shown."""
+    """Return a reason for UNKNOWN if the spec fails only with a flaw that real servers have not shown.
+
+    These flaws are the spec's `doubted_flaws`. They may be mistakes of the model, so the spec is run again without
+    them. Returns None if it still fails, or has no such flaws.
+    fails: runs a spec, and returns whether it is INVALID.
+    """
     trusted = tuple(flaw for flaw in spec.flaws or () if flaw not in spec.doubted_flaws)
     if not spec.doubted_flaws or fails(replace(spec, flaws=trusted, doubted_flaws=())):
         return None

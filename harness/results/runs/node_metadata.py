@@ -31,7 +31,7 @@ def metadata_of(cluster: SimulatedCluster, node: int, role: str | None = None) -
     """Return the metadata in a node's memory, or None if the node has none now, for example because it is down.
 
     role: "controller" or "broker", for a node that is both. The default is a KRaft controller, or else the broker.
-    The active KRaft controller gives only what it takes for committed.
+    The active KRaft controller applies records before they are committed. Those records are left out.
     """
     server = cluster.servers.get(node)
     controller, broker, peer = (getattr(server, part, None) for part in ("controller", "broker", "peer"))
@@ -142,7 +142,7 @@ def differing_entries(first: Entries, second: Entries) -> list[tuple[str, str, s
 
 
 def overlap(first: Entries, second: Entries) -> tuple[Entries, Entries]:
-    """Cut two logs to the stretch from their first common position to their last. A shorter log is not a wrong one."""
+    """Cut two logs to the range of positions that both have, so that a log that only lags shows no difference."""
     common = [name for name in first if name in second]
 
     def stretch(log: Entries) -> Entries:

@@ -17,7 +17,10 @@ UNREPEATABLE = f"the plugin is not deterministic, or a file that it reads was ed
 
 
 def repetition_gaps(spec: RunSpec, events: Sequence[Event], end_us: int) -> list[Gap]:
-    """Simulate a complete spec again if a plugin's code acts in it. Return a gap if the history is another one."""
+    """Check that a run's plugins are deterministic: simulate it again, and return a gap if the history differs.
+
+    Nothing is simulated if no plugin's code acts during the run.
+    """
     if not acts_during_run(spec):
         return []
     repeated: list[Event] = []

@@ -41,7 +41,7 @@ class ProgramFiles:
 
     began_ns: the wall-clock time from which changes are the program's own.
     ignored: folders that hold no part of it, such as the store.
-    words: those of its command lines and its code.
+    words: all words in the program's command lines and code. A data file counts if its name is among them.
     is_complete: false if its folders have more than `MOST_FILES`.
     """
 
@@ -88,7 +88,11 @@ class ProgramFiles:
                     self._others.append(path)
 
     def add_read(self, path: Path) -> None:
-        """Add a file that the program has read. Of a Python package, add all: which parts it imports may vary."""
+        """Add a file that the program has read.
+
+        If it is in an installed Python package, add all code of that package, because another run may import other
+        modules of it.
+        """
         package = next((candidate for candidate in path.parents if candidate.parent.name in _PACKAGE_FOLDERS), None)
         if package is None:
             self.add_file(path)

@@ -11,10 +11,10 @@ from fencepost.histories.user_rule import UserRule
 
 
 def rules_of(plugins: Sequence[Plugin], where: str, others: Iterable[UserRule] = ()) -> tuple[UserRule, ...]:
-    """Return the rules of these plugins, and the others.
+    """Return the user's rules: those that the plugins define, followed by `others`.
 
-    where: the option or the argument that names them.
-    Raises InputError for a name that two rules have, and for a rule that a change waives and must not.
+    where: the option or the argument that gave them, for error messages.
+    Raises InputError if two rules have the same name, or if a plugin's change switches off a rule that must stay on.
     """
     _check_waivers(plugins, where)
     rules: dict[str, UserRule] = {}

@@ -62,6 +62,9 @@ def run(
     with infrequent_gc():
         stops_at = until_rules if until_failure or until_rules else None
         result = SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result()
+    # Some flaws have been seen only in the model, so they may be its mistakes. If the spec has such flaws,
+    # `doubt_about` runs it again without them. A failure that then disappears proves nothing about real Kafka, but is
+    # no pass either: INVALID becomes UNKNOWN.
     if result.verdict == INVALID and (gap := doubt_about(result.spec, lambda other: run(other).verdict == INVALID)):
         result.verdict, result.gaps = verdict_word(UNKNOWN), (gap, *result.gaps)
         result.evidence.gaps.insert(0, gap.message)
@@ -73,8 +76,8 @@ class SpecRun:
 
     stops_at: the run stops at a violation of one of these rules, or of any rule if this is empty. None never stops it.
     is_one_of_many: as for `run`.
-    is_search: it is one of a campaign's many runs, few of which fail. It counts the refusals of its fencing checks, and
-        saves time by stopping only a little after a violation.
+    is_search: the run belongs to a campaign. It then counts how often each fencing check refuses a request. Its
+        checkers get the events in batches, which is faster, so it may go on a little beyond a violation.
     Raises InputError if the spec cannot be run.
     """
 
@@ -107,13 +110,16 @@ class SpecRun:
     def result(self, examines_plugins: bool = True) -> RunResult:
         """Run to the end, and return the result. Call it once.
 
-        examines_plugins: further runs show whether they are deterministic, and whether a failure needs their changes.
+        examines_plugins: if the spec has plugins, make up to two extra runs. A repetition shows whether the plugins are
+            deterministic. After a failure, a run without their changes shows which rules break anyway.
         """
         result = self._checked(repeats=examines_plugins)
         if examines_plugins and result.verdict == INVALID and change_names(result.spec.plugins):
             unchanged = SpecRun(without_changes(result.spec), is_one_of_many=True)._checked()
             if unchanged.crash is None:
                 result.rules_without_change = sorted({violation.rule for violation in violations_of(unchanged.results)})
+        # If a checker blames KAFKA-17754, this runs the spec again with a new producer epoch for each transaction,
+        # which repairs that flaw. The violations keep naming the flaw only if that run passes. The verdict stays.
         confirm_flaws(self.execution.spec, result.results, self._passes)
         return result
 

@@ -117,8 +117,9 @@ def verdict_report(
 ) -> dict[str, Any]:
     """Return the part of a report that any history has: verdict, violations, losses by design and checkers' notes.
 
-    explained: as in `RunResult`; the violations that it lacks are added.
-    start: begins a replay of the run, which shows the entries behind two different digests.
+    explained: the explanations that are already known, by the violation's position. Missing ones are added to it.
+    start: begins a replay of the run. If two nodes' metadata has different digests, the replay finds the entries that
+        differ.
     """
     violations = _explained_violations(header, events, results, {} if explained is None else explained, start)
     excused = [

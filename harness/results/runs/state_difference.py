@@ -61,9 +61,10 @@ class _Side(NamedTuple):
 def add_state_differences(
     violations: Sequence[ReportedViolation], events: Sequence[Event], start: StartRun | None
 ) -> None:
-    """Give each violation that rests on two digests its `StateDifference`, unless it has one. This takes one replay.
+    """For each violation that says that two digests differ, find the entries that differ.
 
-    start: None if the history is not that of a simulation which can be repeated.
+    The result goes into the violation's explanation, unless that has it already. One replay serves all violations.
+    start: begins that replay; None if the history is not from a simulation that can be repeated.
     """
     unexplained = [violation for violation in violations if violation.explanation.difference is None]
     compared = [(violation, sides) for violation in unexplained if (sides := _sides_of(violation, events))]

@@ -207,6 +207,6 @@ def reasons_words(checks: Checks) -> str:
 
 
 def share_words(checks: Checks) -> str:
-    """Return the share of skipped checks. Neither a few skipped ones nor a few that were made are rounded away."""
+    """Return the percentage of checks that were skipped. It is never rounded down to 0% or up to 100%."""
     percent = round(100 * checks.skipped_share)
     return "<1%" if not percent else f"{min(percent, 99) if checks.compared else 100}%"

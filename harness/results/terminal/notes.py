@@ -45,7 +45,10 @@ def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
 
 
 def losses_by_design(reasons: Iterable[str]) -> list[str]:
-    """Return a line for each reason, given once for each loss: "2 losses by design: last-replica-standing"."""
+    """Count the losses by design, and return a line for each reason: "2 losses by design: last-replica-standing".
+
+    reasons: one item for each loss.
+    """
     return [
         Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'loss')} by design: {reason}")
         for reason, number in Counter(reasons).items()

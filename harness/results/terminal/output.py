@@ -94,7 +94,7 @@ def print_run(
 def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:
     """Add what was checked, and the size of the run.
 
-    with_nodes: the row `config` does not count them.
+    with_nodes: also say how many nodes the cluster had. Set it if the row `config` does not say so.
     """
     spec, coverage = result.spec, data["coverage"]
     operations = count(sum(coverage["operations"].values()), "operation")

@@ -92,7 +92,7 @@ class Screen:
         return self._add(Row(_Form.HEADING, "", parts, rank, style, hang, below))
 
     def table_row(self, line: str, hang: int) -> None:
-        """Add a line of the table that a valid result leads with. It takes no room from the other rows."""
+        """Add a line of the table at the top of a valid result. These lines do not count against the line limit."""
         self._table.append(self.heading(line, hang=hang))
 
     def block(self, lines: Iterable[str], rank: Rank) -> Row:

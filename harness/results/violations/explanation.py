@@ -112,7 +112,8 @@ class StateDifference(NamedTuple):
 class Explanation(Mapping[str, Any]):
     """How a run came to violate a rule. For users of `RunResult.explained` it is also the mapping of its JSON fields.
 
-    is_about_servers: the wrong decision is a server's, so the state `before` it was looked for.
+    is_about_servers: a server is at fault, and not a client. Only then does the JSON have `before`.
+    before: the cluster's state just before that server's wrong decision, or None if none was found.
     experiments: None if the run was not varied.
     untried: the number of experiments for which the budget was too small.
     difference: None unless the rule has compared the digests of two states.

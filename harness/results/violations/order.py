@@ -22,7 +22,10 @@ def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolat
 
 
 def explained_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
-    """Order violations like `lowest_first`, but begin with the one that the run was shrunk for and varied for."""
+    """Order violations like `lowest_first`, but begin with the one whose explanation has experiments.
+
+    Experiments repeat the run with one change, such as a fault less. They are made for only one violation of a run.
+    """
     return sorted(lowest_first(violations), key=lambda violation: violation.explanation.experiments is None)
 
 

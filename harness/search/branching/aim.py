@@ -106,9 +106,10 @@ class Aim:
         return UNAIMED[tactic](self._near(context, handover))
 
     def holding_open(self, context: Context, work: Work, miss: NearMiss) -> list[Fault]:
-        """Return faults that keep a server's task unfinished until a message or timer that it just missed arrives.
+        """Return faults that prolong a server's task, so that a message or timer arrives during it and not after it.
 
-        They hold the messages with which it began or, if there are none, all that goes to the nodes that it waits for.
+        If the task waits for the disk, the disk stalls. Otherwise the messages that the server sent at the task's start
+        are held back. If it sent none, all its traffic to the nodes that it waits for is held back.
         """
         node = {"role": "node", "id": miss.node}
         duration_us = miss.arrived_us - miss.began_us + log_uniform(self._rng, _LEAST_US // 8, _LEAST_US * 4)
@@ -174,7 +175,7 @@ class Aim:
     def _delaying_commit(self, context: Context) -> list[Fault]:
         """Return faults that delay an offset commit of a consumer that stays in its group.
 
-        A replaced consumer would rejoin as another member.
+        Commits shortly before the workload restarts their consumer are not used, because it rejoins as another member.
         """
         clients, stay_us = self._spec.shape.client_ids(), context.timing.client_session_us + context.timeout_us
         restarts = [
@@ -207,7 +208,11 @@ class Aim:
         return overtaking(context, requests) if requests else []
 
     def _interrupting(self, context: Context, messages: _Messages) -> list[Fault]:
-        """Return faults that break off a request, preferably between the attacked nodes and those that they need."""
+        """Return faults that break off a request of the attacked protocol.
+
+        Requests between the protocol's nodes and the nodes that they depend on are preferred, such as those between
+        brokers and controllers.
+        """
         group, weighted = context.group, []
         for (message, roles), moments in messages.items():
             if message in group.messages:

@@ -11,8 +11,9 @@ Each round has three steps:
 3. Run that trunk to its end, with more faults until the heal is near, the checks of recovery and the final reads.
 
 A branch that fails only raises a `Suspicion`. Its spec, which is the run's input as its `BranchPlan` changes it, is
-then run from the start like any other, and that gives the verdict. So is that of a branch that ends with work
-outstanding, with the heal moved up to that end: only the checks of recovery can tell whether the work is stuck.
+then run from the start like any other, and that gives the verdict. A branch that ends while a server has unfinished
+work is also run from the start, and its faults are healed at the time at which the branch ended. Only the checks of
+recovery can tell whether that work is stuck.
 """
 
 from collections import Counter
@@ -64,7 +65,8 @@ class Explored:
 class _Branch:
     """A short branch that has passed.
 
-    rare: the worth of each state that it reached, unless that state is common or the seed's own run reached it.
+    rare: the id of a protocol state -> its score (see `worths`). It has the states that the branch reached, except
+        those that the campaign has often seen or that the seed's own run reached.
     """
 
     plan: BranchPlan
@@ -107,7 +109,10 @@ class Explorer:
         return self._explored.failure is not None or self._explored.gap is not None
 
     def _branch_calm_run(self) -> None:
-        """Try branches of the run without its own faults, which often hold a migration up until after the heal."""
+        """From now on, take branches from a version of the run that has none of its original faults.
+
+        Those faults often delay a migration until after the heal, when no branch can attack it any more.
+        """
         calm = replace(self._spec, faults=[])
         trace = Trunk(calm).trace()
         if isinstance(trace, Suspicion):
@@ -137,7 +142,10 @@ class Explorer:
                 self._confirm(trunk.spec, suspicion)
 
     def _finish(self, trunk: Trunk, settled_us: int) -> Suspicion | None:
-        """Run a chosen branch to its end, with more faults, because the time up to the heal is simulated anyway."""
+        """Run a chosen branch to its end. Return None if it is valid.
+
+        The time up to the heal must be simulated anyway, so it is filled with further faults.
+        """
         while plan := self._planner.next_plan(trunk.spec, max(settled_us, trunk.now_us)):
             followed = trunk.follow(plan)
             if isinstance(followed, Suspicion):
@@ -170,7 +178,8 @@ class Explorer:
     def _confirm(self, spec: RunSpec, suspicion: Suspicion | None = None) -> None:
         """Run the whole spec of a branch that looked wrong, to see whether it fails.
 
-        Later events may clear the suspicion, but only if the run repeats the branch's history.
+        The full run may pass, because later events can explain what looked wrong. That counts only if the run's history
+        begins with that of the branch. Otherwise the suspicion is untested, and a gap is recorded.
         """
         result = self._run(spec)
         # A run that tested nothing by chance, for example because no fault was injected, is not a failure.

@@ -27,7 +27,8 @@ _RETENTION_MS = 172_800_000
 def on_partition(spec: RunSpec, rng: Stream, during_us: range, partition: str) -> Replacements:
     """Return writes to a partition. Each client writes like one of the run's own producers of that topic.
 
-    Every `acks` is equally likely, because a client that waits for a stuck partition writes nothing more.
+    Each value of `acks` that those producers use is equally likely. With acks=all alone, every client would wait for a
+    stuck partition, and nothing more would be written.
     """
     topic = topic_of(partition)
     ways = {
@@ -68,7 +69,10 @@ def _is_routine(operation: Op) -> bool:
 
 
 def after_next_operation(spec: RunSpec, from_us: int, added: Operations) -> Operations:
-    """Return the added operations that come after their client's next one, whose timer may already be set."""
+    """Return those of the `added` operations that are later than their client's next operation in the spec.
+
+    At `from_us`, the client may already have set the timer for that next operation, so nothing can be put before it.
+    """
     next_us = {
         operation.client: operation.at_us for operation in reversed(spec.operations) if operation.at_us >= from_us
     }

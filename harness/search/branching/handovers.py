@@ -40,7 +40,7 @@ class HandoverKind(StrEnum):
 class Handover(NamedTuple):
     """One moment at which a role or a membership passes to another node.
 
-    nodes: the node that has reported it, and the one that reported the last one of this role.
+    nodes: the node that recorded this handover, and the node that recorded the previous handover of the same role.
     key: its partition or group, if it has one.
     """
 

@@ -43,8 +43,9 @@ class _Step(NamedTuple):
 class PairTracer:
     """Records which messages and timers arrive during which tasks of a server. It does not change the run.
 
-    misses: the nearest miss of each pair, whether or not it was reached at another time.
-    aimed_us: when the work of a miss must begin.
+    misses: for each pair of a task and an arrival, the occasion on which the arrival came soonest after the task. A
+        pair is listed even if the two did overlap on another occasion.
+    aimed_us: the period in which a task must begin for its misses to be recorded.
     """
 
     def __init__(self, aimed_us: range = range(0)) -> None:
@@ -111,7 +112,11 @@ def _name_of(entry: Timer) -> str:
 
 
 def missing_pairs(reached: Collection[Pair]) -> list[Pair]:
-    """Return the other pairs of a task and an arrival that were each seen in the same role. Some cannot occur."""
+    """Return the combinations of a task and an arriving message or timer that were never reached.
+
+    Each task that was seen in a role, such as partition leader, is combined with each arrival that was seen in that
+    role. Some of these combinations are impossible.
+    """
     arrivals: dict[str, set[str]] = {}
     for work, arrival in reached:
         arrivals.setdefault(work.role, set()).add(arrival)

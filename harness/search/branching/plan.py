@@ -15,13 +15,16 @@ from fencepost.nemesis.schedule.reading import references
 class BranchPlan:
     """The faults and operations with which a copy of a run is to continue.
 
-    kind: the handover that its faults meet or cause.
-    faults: those that it adds to the run.
-    settle_us: how long it goes on after them.
-    operations: what its clients do meanwhile instead of their routine.
-    notice_us: how long the others take to notice a crash. A shorter one has most of its effects only then.
-    left_out: the positions of the run's faults that it does without. None of them fires before it begins.
-    bursts: further operations. Each of their clients begins another one in the `lead_us` before the faults.
+    kind: the kind of handover that the added faults hit or cause.
+    faults: the faults that the branch adds to the run.
+    settle_us: how long the branch goes on after these faults have ended.
+    operations: a position in the workload -> the operation that replaces the one there.
+    notice_us: how long other nodes take to notice a crash. Even if the node is back sooner, most effects of the crash
+        show only after this time.
+    left_out: the positions of the original faults that the branch drops. None of them fires before the branch begins.
+    bursts: operations that are added to the workload.
+    lead_us: how long before its first fault the branch begins. Each client of a burst starts another operation in that
+        time.
     """
 
     kind: HandoverKind

@@ -179,7 +179,10 @@ class Planner:
         )
 
     def _undisturbed(self, plan: BranchPlan, context: Context, handover: Handover | None) -> BranchPlan:
-        """Leave out the run's faults after the plan's first, except for those that lead up to a handover nearby."""
+        """Return the plan without the run's original faults that fire after the plan begins.
+
+        If the plan aims at a handover that comes soon, the faults before that handover stay, because they may cause it.
+        """
         aim_us = plan.begin_us + SLACK_US
         if handover is not None and aim_us < handover.time_us < aim_us + 2 * context.timeout_us:
             aim_us = handover.time_us

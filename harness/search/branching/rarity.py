@@ -29,11 +29,12 @@ _ONE_IN = 13
 
 
 class Guidance(NamedTuple):
-    """What a campaign tells a seed.
+    """What a seed's worker needs to know of earlier seeds, to decide whether and where to try branches.
 
-    common: the states that it has often seen.
-    usual: those that its plain seeds have often reached.
-    least_unusual: the seed gets branches if its own run reaches this many other states; None for no branches.
+    common: the ids of the protocol states that the campaign has often seen.
+    usual: the states that the campaign's first seeds, which get no branches, have often reached.
+    least_unusual: the seed gets branches if its own run reaches at least this many states outside `usual`. With None it
+        gets no branches.
     """
 
     common: frozenset[int] = frozenset()
@@ -63,10 +64,12 @@ def state_ids(states: Iterable[str]) -> frozenset[int]:
 
 
 class Rarity:
-    """Learns which states are common. It stops growing, because states have no ids, times or offsets in them.
+    """Learns which protocol states are common in a campaign.
 
+    Its memory is bounded: states contain no ids, times or offsets, so there is only a limited number of them.
     first: the campaign's first seed.
-    plain_seeds: so many get no branches, and later ones only if they are unusual. With 0, all get them.
+    plain_seeds: the number of seeds at the start that get no branches. Later seeds are mostly chosen for branches by
+        how unusual their run is. With 0, every seed gets branches.
     """
 
     def __init__(self, first: int, plain_seeds: int = 0) -> None:
@@ -96,14 +99,17 @@ class Rarity:
         return self._first - 1 if seed <= last_plain else max(last_plain, last_known_seed(self._first, seed))
 
     def guidance(self, seed: int) -> Guidance:
-        """Return what a seed is told. Call it like `common`."""
+        """Return the `Guidance` for a seed. Call it in seed order, once the seeds up to `awaited(seed)` are added."""
         turn = seed - self._first - self._plain_seeds
         if turn < 0:
             return Guidance(least_unusual=None)
         return (self._selective if turn % _ONE_IN else Guidance())._replace(common=self.common(seed))
 
     def common(self, seed: int) -> frozenset[int]:
-        """Return the states that are common for a seed. Call it in seed order, after `add` of its `awaited`."""
+        """Return the states that count as common when this seed runs.
+
+        Call it in seed order, once the seeds up to `awaited(seed)` are added.
+        """
         while self._recent and self._next_seed <= self.awaited(seed):
             states = self._recent.popleft()
             self._next_seed += 1
@@ -114,7 +120,12 @@ class Rarity:
 
 
 def _selective(plain: Sequence[Sequence[int]]) -> Guidance:
-    """A later seed is compared with all plain seeds, so each of those is compared with all but itself."""
+    """Return the guidance that gives branches only to seeds that are as unusual as the most unusual plain seeds.
+
+    plain: the states of each of the campaign's first seeds, which get no branches.
+    A later seed has no part in these counts. To rate a plain seed in the same way, its own visit to a state is not
+    counted, hence `<=` below.
+    """
     seeds = Counter(state for states in plain for state in states)
     unusual = sorted((sum(seeds[state] <= COMMON_SEEDS for state in states) for states in plain), reverse=True)
     usual = frozenset(state for state in seeds if seeds[state] >= COMMON_SEEDS)

@@ -42,8 +42,9 @@ _STOPS_PROCESS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 class Suspicion:
     """Identifies the history of a branch in which a checker found something, so that a whole run can confirm it.
 
-    events: its length.
-    digest: that of its events, except for the faults. Their numbers differ in a spec that leaves some out.
+    events: the number of events in the branch's history.
+    digest: the hash of these events without the fault events. Those contain the fault's position in the schedule, which
+        changes when the branch's spec leaves out other faults.
     """
 
     events: int
@@ -126,7 +127,7 @@ class Trunk:
     def _outstanding_work(self, plan: BranchPlan) -> frozenset[str]:
         """Return the servers' unfinished tasks.
 
-        Rebalances count only if the plan attacks groups: there is always one.
+        Some rebalance is nearly always in progress, so rebalances count only if the plan attacks consumer groups.
         """
         of_groups = plan.kind in (HandoverKind.GROUP_COORDINATOR, HandoverKind.REBALANCE)
         return frozenset(

@@ -1,8 +1,12 @@
 """Finds which known flaws of Kafka cause the failure of a run with `--as-released`.
 
-Of the flaws whose code has acted, the fewest are sought with which the same rule still breaks. A flaw that changes only
-the timing of a large run seems necessary, so the run is shrunk first. That is spared if a flaw that is known to break
-the rule does so alone in the whole run. The work is counted and not timed, so every machine gives the same answer.
+The run is repeated with fewer flaws switched on, to find the smallest set with which the same rule still breaks. Only
+flaws whose code has made a difference in the run are considered.
+
+In a large run, an unrelated flaw can seem necessary just because it shifts the timing. So the run is shrunk first.
+Shrinking is skipped if one flaw that is known to break this rule is enough to break it in the original run.
+
+The effort is limited by a number of runs and not by time, so every machine gives the same answer.
 """
 
 import math
@@ -39,9 +43,10 @@ _LATE_END_TXN = "KAFKA-17754"
 
 
 def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
-    """Fill in `flaws_by_rule` of a run as released. `report` and `store_run` include that.
+    """Find the flaws behind the violations of a run with `--as-released`, and put them into `result.flaws_by_rule`.
 
-    It begins with `rule`, or else with the lowest layer, and goes on with the rules that the named flaws do not break.
+    `rule` is examined first; by default, the broken rule of the lowest layer, such as consensus. Another broken rule is
+    examined only if the flaws found so far do not explain it. `report` and `store_run` include the result.
     """
     if result.spec.flaws is None or result.verdict == VALID or result.flaws_by_rule:
         return

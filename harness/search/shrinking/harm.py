@@ -19,7 +19,11 @@ CHANGED_STATE = "changed state"
 def harm_of(
     violation: ReportedViolation, violations: Sequence[ReportedViolation], events: Sequence[Event]
 ) -> frozenset[str]:
-    """Return the harm of one of a run's violations: `CHANGED_STATE`, and the safety rules behind a missed deadline."""
+    """Return the consequences of a violation that shrinking must preserve.
+
+    For a missed deadline, they are the names of the safety rules that were broken on the same partition, group or node.
+    For any other violation, the set has `CHANGED_STATE` if the node changed its state at that instant.
+    """
     if is_deadline(violation.rule):
         return frozenset(
             other.rule for other in violations if not is_deadline(other.rule) and share_scope(violation, other)

@@ -48,7 +48,11 @@ def defect_in(error: object) -> str | None:
 
 
 def _place_in_library(error: BaseException) -> str | None:
-    """Return the library's innermost frame, unless that has called the driver."""
+    """Return where in the client library an exception was raised, such as "poll (fetcher.py:12)".
+
+    Returns None if the library is not to blame: the exception came from a callback of the driver, or is the library's
+    way to refuse a setting or a call.
+    """
     location = None
     for frame, line in traceback.walk_tb(error.__traceback__):
         code, module = frame.f_code, frame.f_globals.get("__name__", "")

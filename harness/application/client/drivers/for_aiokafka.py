@@ -219,7 +219,8 @@ async def _pipeline(job: Job) -> None:
 async def _copy_until_close(job: Job) -> None:
     """Copy the input to the output in transactions, until the job closes these clients.
 
-    Without group metadata, only a new producer makes the committed offsets stable after a rebalance.
+    The driver gives up after a rebalance, and is restarted. aiokafka sends no group metadata with a transaction's
+    offsets, so only a new producer can ensure that no earlier transaction still changes the committed offsets.
     """
     producer, listener = await _started(job, AIOKafkaProducer, job.producer), _Listener()
     consumer = await _started(job, AIOKafkaConsumer, job.consumer, listener)

@@ -138,9 +138,9 @@ def give_up(error: Exception) -> NoReturn:
 class Job:
     """What a test driver must do with its client library, as FENCEPOST_JOB describes it.
 
-    steps: endless.
-    producer, consumer: the settings, by Kafka's names.
-    calls: the further ways in which it must call the library.
+    steps: the job's steps, repeated without end.
+    producer, consumer: the clients' settings, by Kafka's names.
+    calls: the names of the optional ways to call the library that the driver must use in this job.
     unused_s: unless it is 0, the first producer sends nothing, and is closed after this time.
     """
 
@@ -172,7 +172,8 @@ class Job:
     def until_close(self) -> Iterator[None]:
         """Yield until the current client is to be closed.
 
-        The next lives twice as long, so that one outlasts any rebalance.
+        Each client lives twice as long as the one before it. So however long a rebalance takes, some client outlasts
+        it.
         """
         end_s = time.monotonic() + self._close_after_s
         self._close_after_s *= 2

@@ -85,8 +85,8 @@ class Causes:
     ) -> list[Step]:
         """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
-        passing: variations of the run that pass.
-        needed: by a fault's index, whether the violation needs it.
+        passing: variations of the run, such as one with a fault less, that break no rule.
+        needed: a fault's index in the schedule -> whether the violation disappears without that fault.
         """
         try:
             if self._is_procedure:
@@ -139,7 +139,8 @@ class Causes:
     def divergence(self, violation: ReportedViolation, passing: Sequence[PassingRun]) -> Divergence | None:
         """Return where the failing run first differs from the most similar run that passes.
 
-        Returns None if no run differs in that.
+        Only notable events on the violation's partitions, groups and nodes are compared. Returns None if no passing run
+        differs in those.
         """
         scope = self.scope(violation)
         own = notable(scope, self._events)
@@ -154,7 +155,11 @@ class Causes:
             return None
 
         def distance(difference: _Difference) -> tuple[bool, bool, int]:
-            """Rank a passing run: best if it differs before the violation, has events of its own, and is similar."""
+            """Return the sort key of a passing run; the run with the lowest key is shown.
+
+            Prefer a run that differs before the violation, then one with events that the failing run lacks, then the
+            one with the fewest differing events.
+            """
             differing = difference.only_failing + difference.only_passing
             is_after_violation = all(event.time_us > scope.last_us for event in differing)
             return is_after_violation, not difference.only_passing, len(differing)

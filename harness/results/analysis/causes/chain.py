@@ -109,9 +109,10 @@ class StepChain:
         return None
 
     def _leads_to(self, request: Message, step: int) -> bool:
-        """Return whether the arrival of a request triggered a step. If not, the response waited for something else.
+        """Return whether the arrival of a request caused a simulation step, directly or through other steps.
 
-        Always true for a fetch, because what it waited for is the data that it requested.
+        If it did not cause the step that sent the response, the response had waited for something else. A fetch always
+        counts as the cause: it waits too, but only for the data that it has requested.
         """
         if isinstance(request.content, _LONG_POLLS):
             return True

@@ -101,8 +101,9 @@ class Exchanges:
     def handled(self, event: Event) -> Message | None:
         """Return the message that a node was handling when it recorded an event; None if none, or if that is unclear.
 
-        Work in a queue is triggered by the work before it. If several requests were waiting, the right one is
-        recognised by its name: AlterPartition for `alter-partition`.
+        The trace alone can mislead. When a node works through a queue, the trace gives the previous item as the cause
+        of the next. So if several requests were waiting, the one whose name matches the event is chosen: an
+        AlterPartition request for the event `alter-partition`.
         """
         trace = self.trace
         if event.index >= trace.event_count:
@@ -225,7 +226,11 @@ class Exchanges:
                 yield Remark(CONTRARY, words)
 
     def sender_remarks(self, message: Message) -> Iterator[Remark]:
-        """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
+        """Yield a remark if a message's sender acts on a right that it has lost.
+
+        The sender is a consumer that joins as a new member and still claims its old partitions, or a deposed
+        controller.
+        """
         if messages.claims_partitions(message):
             yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
         is_own = any(map(_is_open_to_any_broker, messages.znode_operations(message.content)))
@@ -368,7 +373,10 @@ class Exchanges:
                 yield Remark(UNUSUAL, f"{words}, but the leader epoch stayed {own.epoch}")
 
     def is_resent_state(self, request: Message) -> bool:
-        """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
+        """Return whether a controller sent this request to a broker right after it took over.
+
+        A new controller sends every broker the state that it has found. Most brokers have that state already.
+        """
         claim = self._history_index.last(
             request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source
         )

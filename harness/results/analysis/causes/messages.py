@@ -58,7 +58,7 @@ def leaves(content: Any, topics: Collection[str] | None = None, name: str = "") 
     """Yield the names and values of a message's fields, also the nested ones. A `ZnodeOperation` has no name.
 
     topics: if given, the parts about other topics are left out.
-    name: that of the field whose value `content` is.
+    name: in a recursive call, the name of the field that holds `content`.
     """
     if _is_of_other_topic(content, topics):
         return
@@ -93,7 +93,7 @@ def _is_optional_flag(content: Any, field: str) -> bool:
 
 
 def _is_nested(item: Any) -> bool:
-    """Whether an item of a list has fields, or is a tuple that begins with something that has."""
+    """Whether a list's item is a dataclass or a named tuple, or a plain tuple that begins with one."""
     return bool(parts_of(item) or (isinstance(item, tuple) and item and parts_of(item[0])))
 
 

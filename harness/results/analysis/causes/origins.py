@@ -82,7 +82,7 @@ class Origins:
     def _senders(self, message: Message | None, is_written: bool = True) -> Iterator[Candidate]:
         """Trace a message back to the nodes that decided, skipping periodic messages and acknowledgements.
 
-        is_written: a controller has reported the write, so its request to ZooKeeper adds nothing.
+        is_written: skip requests to ZooKeeper too, because an event of the controller already describes the write.
         """
         for _ in range(_HOPS):
             if message is None or self._exchanges is None:
@@ -121,7 +121,10 @@ class Origins:
     # --- derived state ------------------------------------------------------------------------------------------------
 
     def _of_report(self, report: ev.DerivedState) -> Iterator[Candidate]:
-        """Yield the events in which a node last built a wrong entry of its cache or index. It reports that later."""
+        """Yield the events that probably made an entry of a node's cache or index wrong, and then their causes.
+
+        report: the later event in which the node reported that cache or index, and so revealed the wrong entry.
+        """
         if report.key is None and report.source is None:
             yield from self._of_metadata_row(report)
             return

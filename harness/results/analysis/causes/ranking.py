@@ -175,9 +175,15 @@ def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> Non
 
 
 def _trace(candidates: Candidates) -> None:
-    """Mark the events that produced the state which the checker cited. Their own causes only gain a bonus."""
+    """Follow the checker's evidence back to its causes, and favour those as steps of the explanation.
+
+    The direct causes get `is_traced`, so they are chosen before all other candidates. Examples are the event that made
+    a node's state wrong, and a request that was never answered. Causes further back, such as the sending of the message
+    that the node was handling, only get a higher score.
+    """
     scope, origins = candidates.scope, Origins(candidates)
-    # The first start explains nothing, and the last two only show at the end what went wrong earlier.
+    # Events at time 0 are the start of the cluster, which explains nothing. The events `final-...` and
+    # `request-unanswered` only show at the end of the run what went wrong earlier.
     evidence = [
         event for event in scope.evidence if event.time_us and not event.f.startswith(("final-", "request-unanswered"))
     ]
@@ -191,7 +197,7 @@ def _trace(candidates: Candidates) -> None:
         traced += waits.unanswered()
         traced += [*waits.refusal(), *waits.last_steps()] if scope.is_overdue else ()
     if paths and not scope.is_overdue:
-        # The state that it conflicts with was made in another step.
+        # A violation often sets two states against each other. Find the step that made the other one too.
         others = [
             path[0] for path in paths if (path[0].node, path[0].time_us) != (paths[0][0].node, paths[0][0].time_us)
         ]
@@ -246,7 +252,10 @@ def _prefer_causes_of_best(candidates: Candidates) -> None:
 
 
 def _prefer_differences(candidates: Candidates, events: Sequence[Event], passing: Sequence[PassingRun]) -> None:
-    """Raise the score of a state change by the share of the passing runs that lack it."""
+    """Raise the score of each state change that is missing from passing variations of the run.
+
+    The more of these runs lack the change, the larger is its bonus.
+    """
     changes = notable(candidates.scope, events)
     for run in passing:
         for event in unmatched(changes, notable(candidates.scope, run.events)):

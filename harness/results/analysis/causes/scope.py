@@ -63,7 +63,10 @@ class Closeness:
 
 
 def _as_printed(time_us: int) -> int:
-    """Round a time to milliseconds. The reader looks for the steps that show the same time as the message."""
+    """Round a time to whole milliseconds, as the violation's message prints it.
+
+    A user who reads a time in that message looks for the steps that show the same time.
+    """
     return round(round(time_us / 1_000_000, 3) * 1_000_000)
 
 
@@ -116,10 +119,10 @@ class Scope:
     onset_us: since when the state has been wrong.
     keys: its partitions, groups and transactional ids.
     producers: the producer ids of those transactional ids.
-    further: those of the keys that are only involved, and are not what went wrong.
+    further: the subset of `keys` that played a part in the violation, but is not where the rule was broken.
     times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
     input: the partition and offset of a pipeline's input record.
-    row: the parts of the name of a wrong row of derived state.
+    row: if an entry of a node's cache or index is wrong, the parts of that entry's name.
     wrong_node: the node whose metadata differs from the committed log, if a replay has shown that.
     """
 

@@ -85,7 +85,7 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
 def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
     """Return whether two possible causes happened on one node at one moment, and so form one step.
 
-    share: the ratio of their scores.
+    share: the score of `other` divided by that of `best`. A much weaker candidate may be a little further away in time.
     """
     if _is_fault(other) or _is_fault(best) or other.node != best.node:
         return False
@@ -94,7 +94,10 @@ def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
 
 
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
-    """Group the likeliest causes into the steps of an explanation, in time order. A likely fault is always one."""
+    """Group the likeliest causes into the steps of an explanation, in time order.
+
+    If any injected fault has a high enough score, at least one of the steps is a fault.
+    """
     considered = [
         *ranked[:_CONSIDERED],
         *(candidate for candidate in ranked[_CONSIDERED:] if candidate.is_traced or _is_fault(candidate)),
@@ -144,7 +147,8 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
 
     - A coordinator's bare request or response (EXCHANGES) gives way to an event that names the error.
     - An event that only records a request to ZooKeeper or a broker gives way to the sent message, with its fields.
-    - A received message gives way to an event that it caused, if that has at least half of its score and nobody waits.
+    - A received message gives way to an event that it caused, if the event has at least half of the message's score.
+      But the message stays if a remark says that its sender still waits for the response.
     """
     if candidate.event is not None and candidate.event.f in EXCHANGES:
         return any(other.event is not None and other.event.f not in EXCHANGES and other.event.error for other in others)
@@ -289,7 +293,10 @@ class Wording:
         return step, remarks
 
     def _handled(self, clauses: Sequence[Candidate], is_contrary: bool) -> Message | None:
-        """Return the message that the node was handling in a step, if it is worth showing. One of Raft or Zab is."""
+        """Return the message that the node was handling in a step, or None if it is not worth showing.
+
+        A Raft or Zab message that made the node act is always shown.
+        """
         for clause in sorted(clauses, key=lambda clause: -clause.score):
             if self._exchanges is not None and (message := self._exchanges.acted_on(clause.event)) is not None:
                 return message

@@ -121,7 +121,12 @@ class Waits:
         return step if response is None else (response.answers or response).sent_step
 
     def last_steps(self) -> Iterator[Candidate]:
-        """Yield where work on the stuck partition, group or node stopped: the latest work, and that of a takeover."""
+        """Yield the last things that nodes did for the stuck partition, group or node before progress stopped.
+
+        The replay is followed forwards from two events: the latest state change, and the first takeover of a role since
+        the wait began (without a takeover, the checker's first evidence). If ZooKeeper has left a request unanswered,
+        that request is followed instead.
+        """
         if (request := self._unanswered_by_zookeeper()) is not None:
             read = self._candidates.of_message(request)
             read.remarks.append(self._waiting(request))

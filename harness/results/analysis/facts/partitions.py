@@ -221,7 +221,7 @@ def isr_changed(history_index: HistoryIndex, event: ev.IsrChanged) -> Iterator[R
 
 
 def _waiting_records(history_index: HistoryIndex, event: ev.ReplicaEvent, isr: Sequence[int]) -> Iterator[Remark]:
-    """Remark if every member of a leader's ISR has records that the high watermark does not pass for long."""
+    """Remark if a leader's high watermark stays behind for long, although its whole ISR has further records."""
     logs = history_index.logs(event.key).at(event.index)
     own, reached = logs.of(event.node), min(logs.of(member).end for member in isr)
     moved = history_index.following(event, ev.HighWatermark, key=event.key)
@@ -266,7 +266,11 @@ def _never_leads(history_index: HistoryIndex, write: Event, partition: str, lead
 def metadata_write(
     history_index: HistoryIndex, event: ev.MetadataWrite, partitions: Collection[str]
 ) -> Iterator[Remark]:
-    """Remark on the replicas that a write makes or leaves eligible in these partitions."""
+    """Remark on a metadata write that endangers one of these partitions.
+
+    Examples: it elects a replica that lacks committed records, keeps a broker electable after an unclean stop, or
+    leaves no replica that can be elected.
+    """
     registered = [record["broker_id"] for kind, record in event.records if kind == "RegisterBrokerRecord"]
     for partition in partitions:
         before = after = _committed(history_index, partition, event.index)

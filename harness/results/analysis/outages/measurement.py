@@ -71,10 +71,10 @@ def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
 class _Partition:
     """The replicas and leaders of a partition whose downtime is measured.
 
-    since: the index of its first event; earlier roles are of a deleted topic.
-    latest: the leader with the highest epoch, even if it leads no more.
-    led: the last leader that served clients.
-    leaders: the brokers among `replicas` that lead, by their epochs.
+    since: the index of the partition's first event. Earlier events belong to a deleted topic of the same name.
+    latest: the replica that has led with the highest epoch, even if it no longer leads.
+    led: the id of the last leader that served clients.
+    leaders: the brokers that believe that they lead, the lowest leader epoch first.
     """
 
     since: int
@@ -218,7 +218,8 @@ class _Observer:
     def _committed(self, event: ev.HighWatermark) -> None:
         """End an outage of writes, because the leader has committed records with enough replicas.
 
-        Another one may begin at once: a follower that is down can have fetched these records before.
+        A new outage may begin at once, because the commit does not prove that all followers still run. One may have
+        fetched these records just before it went down.
         """
         name, partition = event.key, self._partitions.get(event.key)
         if partition is None or event.node not in partition.leaders:

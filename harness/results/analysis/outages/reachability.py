@@ -59,9 +59,10 @@ class Reachability:
         return before != (self.cuts, self.holds)
 
     def is_stalled(self, node: int, other: int, passed_us: int, messages: Sequence[str]) -> bool:
-        """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`.
+        """Whether a `hold` fault stalls the connection between two nodes.
 
-        messages: the types that it carries. A held message of another type is on another connection.
+        passed_us: when a message last got through. A hold that began earlier evidently does not affect this connection.
+        messages: the types of message that the connection carries. A hold of another type affects another connection.
         """
         return any(
             began_us >= passed_us and {sender, receiver} == {node, other} and message in (None, *messages)

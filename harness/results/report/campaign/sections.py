@@ -57,7 +57,11 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
 
 
 def _statement(rule: str, overview: Overview, checker: str | None = None) -> str:
-    """Return the sentence of a rule. A name that stands for a rule of partitions and one of Raft may get both."""
+    """Return the sentence that states what a rule guarantees.
+
+    Some names belong to two rules, one for partitions and one for Raft. If `checker` does not say which is meant, both
+    sentences are returned.
+    """
     known = find_rule(rule, checker)
     statements = [known.statement] if known else [other.statement for other in RULES if other.name == rule]
     return overview.statements.get(rule, " ".join(statements)).replace("`", "")

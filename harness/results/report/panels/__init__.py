@@ -53,7 +53,7 @@ def panels(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> 
 def _shows_deposed_controller(history_index: HistoryIndex, step: Step) -> bool:
     """Whether a controller acted in this step, or sent its message, after another had taken over.
 
-    Stored steps have only the words of their remarks, so this asks the history.
+    A stored step has its remarks only as text, without their kinds. So they are computed again from the history.
     """
     if step.kind != "contrary":
         return False
@@ -78,10 +78,10 @@ def shown_partitions(history_index: HistoryIndex, scope: Scope) -> list[str]:
 
 
 def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
-    """Whether the partition has had several leaders before the event `end`.
+    """Whether a partition's logs are worth showing, because it has had several leaders before the event `end`.
 
-    A coordinator's own panel shows that already. So in an internal topic, a new leader must also have lacked committed
-    records.
+    In an internal topic, a new leader is a new coordinator, which the table of the group or transaction already shows.
+    So such a partition counts only if a new leader also lacked committed records.
     """
     starts = list(history_index.earlier(end, ev.LeaderStart, key=partition))
     if len({start.node for start in starts}) < 2:
@@ -96,7 +96,8 @@ def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
 def _moments(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> list[PanelMoment]:
     """Return the points of the history whose state the tables show: after each step, and at the violation.
 
-    That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
+    Two kinds of step are shown a little later, so that their effect is visible: a fault after all events of the same
+    instant, and a metadata write after its commit, if that follows promptly.
     """
     moments: list[PanelMoment] = []
     for number, step in enumerate(steps, 1):

@@ -109,7 +109,10 @@ def _assigned(history_index: HistoryIndex, group: str, before: int) -> Cells:
 def _coordinator(
     history_index: HistoryIndex, last: ev.Observation, epoch: str, before: int, has_resigned: bool = False
 ) -> Cell:
-    """Name the coordinator that recorded the event `last`. It is none if its process has stopped since."""
+    """Return the table's cell for the coordinator, which is the node that recorded the event `last`.
+
+    If that node has since stopped or resigned, the cell says "none (last: ...)".
+    """
     words, stop = f"{history_index.names(last.node)}, {epoch}", history_index.node(last.node).at(before - 1).stop
     return (f"none (last: {words})", "") if has_resigned or (stop and stop.index > last.index) else (words, "leads")
 
