@@ -27,4 +27,17 @@ The packages, each of which uses only those above it:
     bugs            known bugs: subclasses that override a method of a correct component
 
 A node knows only what has reached it. No code here checks a guarantee; `fencepost.checkers` does that from the history.
+
+Conventions of the docstrings:
+
+- A Java or Scala name in parentheses, such as (ReplicaManager), is the counterpart in Kafka's or ZooKeeper's source.
+- A name such as (LATE-REGISTRATION) is a known bug, which docs/reference/bugs.md explains. Beside a difference from
+  Kafka, it is the reason for it: the model repairs that flaw, and `--bug` puts it back.
+- To *observe* or *record* something is to write an observation to the history.
+- *Derived state* is an index or a cache that a node computes from its log. Nodes record it for the checkers.
+- An *incarnation* is one life of a process, from its start to its stop.
+- The *composer* mixes the run's known bugs and plugins into a component's class (`kernel/composition.py`). Many small
+  methods, some of which only return a constant, exist so that a bug can override one decision.
+- Nothing blocks. A method that must wait takes a callback, `then` or `callback`, and its further arguments, `args` or
+  `context`.
 """

@@ -15,4 +15,8 @@ The packages, each of which uses only those above it:
     schedule    reads, validates and injects a schedule
     sequences   written combinations of faults that aim at one weakness
     generators  make a schedule from a seed; start with `selection.py`
+
+A *point* is a moment for which a fault can wait: a failpoint, or any message, fsync or observation (`core/events.py`).
+A *trigger* says at which occurrence of a point a fault begins or ends. To *hold* a message is to leave it unread in its
+receiver's socket. The *operator* is a client with which the nemesis sends admin requests.
 """

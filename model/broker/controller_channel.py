@@ -98,7 +98,10 @@ class ControllerChannel:
         self._node.schedule(self._backoff_us // 2 if same else 0, self._send, pending)
 
     def _observe_unanswered(self, request: AdminRequest, controller_id: int) -> None:
-        """NOT_CONTROLLER is no answer either: a controller also says so if it resigns with the write pending."""
+        """Record that a forwarded admin request has an unknown outcome.
+
+        That includes NOT_CONTROLLER, which a controller also answers if it resigns while the write is pending.
+        """
         value = {"operation": request.operation, "controller": controller_id}
         self._node.observe("forward-unanswered", request.arguments.get("name"), value)
 

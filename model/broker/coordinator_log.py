@@ -89,7 +89,10 @@ class CoordinatorLog:
         callback: Any,
         context: tuple[Any, ...],
     ) -> int:
-        """error: the result of the producer's checks, which come after that of the ISR."""
+        """Append a batch with acks=all, and return its base offset, or -1 if it is refused.
+
+        error: the result of the caller's checks of the producer. NOT_ENOUGH_REPLICAS takes precedence over it.
+        """
         if not hosted.has_enough_replicas():
             error = errors.NOT_ENOUGH_REPLICAS
         if error is not None or hosted.log.write_fails():

@@ -69,7 +69,10 @@ def _partition_metadata(state: PartitionRegistration) -> data.PartitionMetadata:
 
 
 class ExtraHandlers:
-    """A run's further request handlers, such as those for real clients. Each maker is called when a listener opens."""
+    """Request handlers that a run adds to every broker, such as those for real clients.
+
+    makers: functions that return handlers by the type of request. A broker calls each when its listener opens.
+    """
 
     def __init__(self) -> None:
         self.makers: list[Callable[[Node, KafkaApis], dict[type, Callable[[Any, Reply], None]]]] = []

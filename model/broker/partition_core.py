@@ -72,7 +72,9 @@ class DelayedProduce:
 
 
 class VerificationGuard:
-    """Stands for the batches of a producer that have asked for verification and are not appended (KIP-890).
+    """A token that a transactional batch gets before its verification, and must present at its append (KIP-890).
+
+    A producer's waiting batches share one. A marker invalidates it, so none can reopen an ended transaction.
 
     epoch, lowest_sequence: the newest producer epoch among them, and the lowest sequence number in that epoch.
     """

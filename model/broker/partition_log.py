@@ -77,7 +77,11 @@ class PartitionLog(PartitionProducers):
         self._node.at_point("broker.follower-appended")
 
     def _append(self, batch: RecordBatch, is_first: bool = True) -> None:
-        """Kafka checks segment.ms once for all batches of a fetch. The model does so where segments are copied."""
+        """Append one batch, after rolling the segment if that is due.
+
+        is_first: it is not a later batch of a fetch. Kafka checks segment.ms only once for all batches of a fetch. The
+        model does so for tiered topics, and otherwise checks at each batch.
+        """
         settings = self._manager.log_settings.of(self.topic)
         segment_us = settings.segment_us if is_first or not settings.is_tiered else NEVER
         self.log.roll_if_due(batch, settings.segment_bytes, segment_us)
@@ -244,7 +248,11 @@ class PartitionLog(PartitionProducers):
 
 
 def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:
-    """Return (base offset, end offset, names) of a batch. If it is thinned: of each record, and of its empty end."""
+    """Split a batch into (base offset, end offset, record names) for the history.
+
+    An intact batch is one piece. If compaction has removed records, each remaining record is a piece, and an empty
+    piece marks the batch's end.
+    """
     names = record_names(batch)
     if not batch.is_thinned:
         return [(batch.base_offset, batch.end_offset, names)]

@@ -99,7 +99,10 @@ class PartitionProducers(PartitionIsr):
         return batch.base_sequence == entry.batches[-1].last_sequence + 1 & MAX_SEQUENCE
 
     def must_start_at_zero(self, producer_id: int) -> bool:
-        """In protocol version 2 each transaction has its own epoch, even if the producer is unknown (KAFKA-18202)."""
+        """Return whether the producer's first batch must have the sequence number 0.
+
+        In protocol version 2 each transaction has its own epoch, even if the producer is unknown (KAFKA-18202).
+        """
         guard = self.guards.get(producer_id)
         return guard is not None and guard.transaction_version >= 2
 

@@ -98,7 +98,7 @@ class BrokerServer(KafkaApis):
         }
 
     def observe_derived_state(self) -> None:
-        """Also record the image."""
+        """Record the derived state of the replicas and coordinators, and the metadata image."""
         super().observe_derived_state()
         observe_image(self._node, self.image)
 
@@ -114,7 +114,7 @@ class BrokerServer(KafkaApis):
         return self.image.next_offset - 1
 
     def mode_handlers(self) -> dict[type, Callable[[Any, Reply], None]]:
-        """Those of share groups."""
+        """Return the handlers for share groups, which only KRaft mode has."""
         return self.share.handlers()
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:

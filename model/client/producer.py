@@ -105,7 +105,11 @@ class Producer:
     def _ask_producer_id(
         self, operation: Operation, batch: ProducerBatch, since_us: int, only_listed: bool = False
     ) -> None:
-        """since_us: when it first asked for this batch. only_listed: choose among the brokers of the last metadata."""
+        """Send InitProducerId for a batch that waits for a producer id.
+
+        since_us: when the producer first asked for this batch.
+        only_listed: choose among the brokers of the last Metadata response, and not from the bootstrap list.
+        """
         client = self._client
         if operation.is_open:
             listed = client.metadata.brokers if only_listed else ()

@@ -29,14 +29,20 @@ _Responses = dict[int, ShareFetchResponse]
 
 @dataclass(slots=True)
 class _Session:
-    """held: for each partition, the acquired offsets and whether each has a record."""
+    """The consumer's side of its share session with one leader.
+
+    held: for each partition, the acquired offsets and whether each has a record.
+    """
 
     epoch: int = FIRST_EPOCH
     partitions: tuple[TopicIdPartition, ...] = ()
     held: dict[TopicIdPartition, dict[int, bool]] = field(default_factory=dict)
 
     def take(self, answers: Sequence[str]) -> dict[TopicIdPartition, tuple[Acknowledgement, ...]]:
-        """Return the acknowledgements of all held offsets, which take the answers in turn. Renewed ones stay held."""
+        """Return an acknowledgement for each held offset, and forget the offsets that are not renewed.
+
+        answers: the types of acknowledgement, which consecutive offsets get in rotation.
+        """
         if not answers:
             return {}
         taken = {}
@@ -244,5 +250,5 @@ class ShareConsumer:
 
 
 def _name(place: TopicIdPartition) -> str:
-    """A topic's id is "name@number"."""
+    """Return a partition's name, such as `orders-0`. Its topic id has the form "name@number"."""
     return f"{place[0].partition('@')[0]}-{place[1]}"

@@ -1,4 +1,7 @@
-"""Records each message with an old epoch that its receiver obeys, and each end of a role that it ignores.
+"""Records when a node obeys a message with a stale epoch, or keeps a role that a request has ended.
+
+A *witness* is an observer for the checkers, with no counterpart in Kafka. An epoch is *stale* if the history shows that
+the receiver has already adopted a higher one of the same scope (see `message_epochs`).
 
 This happens in the transport, outside the receiver, so a mistake in a node's own checks cannot hide it. A node obeys a
 message if it accepts it in its response, or if it changes its state or syncs a file while it handles it.
@@ -80,7 +83,7 @@ class StaleRequest(NamedTuple):
 
 
 class EpochWitness:
-    """Implements `kernel.probes.Witness`."""
+    """Watches the delivery of messages between servers for stale epochs. Implements `kernel.probes.Witness`."""
 
     def __init__(self, simulation: Simulation) -> None:
         self._simulation = simulation
@@ -92,7 +95,7 @@ class EpochWitness:
         self.kept: list[tuple[int, _Delivery, list[_Stale]]] | None = None
 
     def kept_requests(self) -> list[StaleRequest]:
-        """Describe the requests in `kept`. `_record` removes from a delivery each stale epoch that was obeyed."""
+        """Return the stale requests collected in `kept`. One counts as refused if no stale epoch of it was obeyed."""
         return [
             StaleRequest(
                 time_us,

@@ -1,4 +1,8 @@
-"""On whose authority each message between servers comes, and which response shows that the receiver has obeyed it."""
+"""The epochs that each message between servers carries, and which responses accept them. `epoch_witness` uses this.
+
+A *scope* says which epoch is meant: the quorum's, the controller's, one broker's, or one partition's leader epoch. An
+*authority* is one epoch of a message, with its scope.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
@@ -23,7 +27,10 @@ def _of_sender(request: Any) -> Sequence[Authority]:
 
 
 def _of_controller(request: ControlRequest) -> list[Authority]:
-    """In a migration, the quorum knows the receiver by another broker epoch than ZooKeeper does."""
+    """Return the controller epoch of a control request, and the broker epoch that it has for its receiver.
+
+    The second is left out for a KRaft controller, which knows the broker by another epoch than ZooKeeper does.
+    """
     epochs: list[Authority] = [(CONTROLLER, request.controller_epoch, None)]
     if not request.is_kraft_controller:
         epochs.append(((EpochKind.BROKER, ""), request.broker_epoch, None))

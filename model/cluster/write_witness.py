@@ -22,13 +22,13 @@ _UNFENCED = (znodes.FEATURE, znodes.PRODUCER_ID_BLOCK)
 
 
 class _Claims:
-    """quorum_epoch: that of the last claim of /controller."""
+    """Remembers the quorum epoch in which a KRaft controller last claimed /controller."""
 
     quorum_epoch = -1
 
 
 def witness_write(simulation: Simulation, server: int, tree: DataTree, transaction: txns.Transaction) -> None:
-    """Take a transaction that the server has applied to its tree, and knows to be committed."""
+    """Record `stale-obeyed` if a deposed controller sent this transaction, which must be committed and applied."""
     sender = simulation.shared(SentWrites).senders.pop((transaction.session_id, transaction.cxid), None)
     if sender is None:
         return
@@ -64,5 +64,8 @@ def _record(simulation: Simulation, server: int, value: dict[str, Any], epoch: i
 
 
 def _needs_epoch(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -> bool:
-    """A KRaft controller creates /migration before it claims an epoch."""
+    """Return whether only the current controller may make this change.
+
+    The creation of /migration is exempt, because a KRaft controller does that before it claims an epoch.
+    """
     return change.path not in _UNFENCED and not (isinstance(change, txns.CreateTxn) and change.path == znodes.MIGRATION)

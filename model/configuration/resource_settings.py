@@ -94,7 +94,10 @@ def is_group_setting(name: str, value: str) -> bool:
 
 
 def _check_bounds(item: Property, broker_value: BrokerValue) -> None:
-    """The brokers limit `consumer.session.timeout.ms` by `group.consumer.min.session.timeout.ms`, and so on."""
+    """Raise PropertyError if a group's setting is outside the brokers' bounds.
+
+    The brokers limit `consumer.session.timeout.ms` by `group.consumer.min.session.timeout.ms`, and so on.
+    """
     protocol, _, rest = item.name.partition(".")
     lowest, highest = (f"group.{protocol}.{bound}.{rest.removeprefix('num.')}" for bound in ("min", "max"))
     if (limit := broker_value(lowest)) is not None and int(item.value) < int(limit):

@@ -100,16 +100,20 @@ class ConfigurationControl:
         return Result([ConfigRecord(resource_type, resource_name, key, value)], AdminResponse(None))
 
     def _keeps_tiering_valid(self, topic: str, key: str, value: str | None) -> bool:
-        """Tiered storage stays on. Not modelled: with remote.log.delete.on.disable, Kafka can switch it off."""
+        """Return whether the topic's settings for tiered storage are valid after this change.
+
+        Switching it off is always refused. Not modelled: Kafka allows that with remote.log.delete.on.disable.
+        """
         if key == TIERED_TOPIC and not is_on(value):
             return not is_on(self._image.config("topic", topic, key))
         own = {place[2]: text for place, text in self._image.configs.items() if place[:2] == ("topic", topic)}
         return is_valid_tiering(own | {key: value or ""}, self._config)
 
     def splits_minimum(self, broker: str, value: str | None) -> bool:
-        """Return whether leaders could get another minimum than the one that decides who is eligible (KAFKA-16540).
+        """Return whether a change of the brokers' min.insync.replicas is unsafe with eligible leader replicas.
 
-        They could with a value for one broker, or without the cluster's default.
+        A value for one broker is unsafe, and so is the removal of the cluster's default. A leader could then use
+        another minimum than the one by which the controller decides who is eligible (KAFKA-16540).
         """
         return self.is_elr_enabled() and (broker != "" or value is None)
 

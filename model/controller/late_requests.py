@@ -26,7 +26,10 @@ class NewestConnections:
         self._trusted_from_us = now_us
 
     def is_old(self, reply: Reply, channel: type | None = None) -> bool:
-        """Note a request's connection, and return whether it is old. channel: the request's type, if it has its own."""
+        """Note a request's connection, and return whether it predates the sender's newest one or `distrust_before`.
+
+        channel: the request's type, if the sender has a separate connection for that type.
+        """
         if reply.opened_us < max(self._trusted_from_us, self._opened_us.get((reply.peer, channel), -1)):
             return True
         self._opened_us[reply.peer, channel] = reply.opened_us
@@ -34,7 +37,7 @@ class NewestConnections:
 
 
 class LateRequests(NewestConnections):
-    """The checks of a controller of either mode."""
+    """Decides which requests a controller of either mode drops, because their retry may have come first."""
 
     def is_late_proposal(self, request: Any, reply: Reply) -> bool:
         """Return whether an AlterPartition may follow its retry, whose refusal has not raised the partition epoch."""

@@ -123,7 +123,7 @@ class PartitionChangeBuilder:
         return leader, None, None
 
     def _choose(self, first: int, is_unclean: bool) -> tuple[int, bool]:
-        """Let `LeaderElection` decide. Return the leader, and whether its election is unclean.
+        """Return the new leader and whether its election is unclean. A plugin may decide, through `LeaderElection`.
 
         first, is_unclean: the same by Kafka's rules.
         """

@@ -1,6 +1,15 @@
 """The KRaft controller (KIP-500, KIP-631) and the requests that it serves (ControllerApis).
 
-A request becomes an operation in the event queue of `state_machine`, unless it is late or is for the Raft replica.
+Most requests become an operation in the event queue of `state_machine`. DescribeQuorum and voter changes go straight to
+the Raft replica. The model differs from Kafka in two ways:
+
+- It drops *late* requests: those that the sender may have given up and retried on a new connection. Kafka executes
+  them, so an old AlterPartition or forwarded request can take effect after its retry, and an old heartbeat can unfence
+  a broker that has shut down. A request counts as late if its connection is older than the sender's newest, or than the
+  current quorum epoch. The leader closes that connection without an answer (see `late_requests`).
+- A controller that does not lead answers a voter change with NOT_CONTROLLER, which *redirects* the forwarding broker to
+  look for the leader. Kafka answers NOT_LEADER_OR_FOLLOWER, so the broker keeps asking the same node. `must_redirect`
+  is always True here; a known bug overrides it to behave like Kafka.
 """
 
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -37,7 +46,7 @@ _RAFT_OPERATIONS = ("describe-quorum", "add-controller", "remove-controller")
 
 
 class QuorumController(ControllerStateMachine):
-    """One controller process."""
+    """The request handlers of one KRaft controller, active or standby."""
 
     def __init__(self, node: Node, config: KafkaConfig, raft: MetadataQuorum, composer: Composer) -> None:
         super().__init__(node, config, raft, composer)
@@ -66,7 +75,10 @@ class QuorumController(ControllerStateMachine):
         )
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """Also distrust the connections from before a new epoch."""
+        """Handle a change of the quorum's leader. In a new epoch, treat all connections that are open as old.
+
+        A request on one of them may have been retried at another controller, which this one cannot know.
+        """
         if epoch > self._known_epoch:
             self._known_epoch = epoch
             self._late.distrust_before(self._node.now_us)

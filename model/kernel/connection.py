@@ -8,6 +8,9 @@ reads it in order. A stuck thread (`Network.hold`) reads it when it is released.
 handled the sender's retry, because retries use a new connection. A process that dies loses its sockets.
 
 Not modelled: TLS.
+
+An *item* is a message with its correlation id. A *stream* is a connection on which both ends send at any time, as
+ZooKeeper's do. To *hold* a socket is to leave its data unread.
 """
 
 from collections.abc import Callable
@@ -25,7 +28,7 @@ MESSAGE, END, _CLOSED = -1, -2, -3
 
 
 class _Stop(NamedTuple):
-    """An item in flight at which its receiver stops reading or, if it `breaks`, the connection is reset."""
+    """A fault that waits for one item in flight. The receiver stops reading there, or the connection `breaks`."""
 
     item: Item
     direction: int
@@ -224,7 +227,10 @@ class Connection(Transport):
         self._stops = tuple(stop for stop in self._stops if stop.item is not item)
 
     def _passes_stop(self, item: Item) -> bool:
-        """Return whether the item reaches its socket. If another fault holds that, its own hold begins afterwards."""
+        """Apply the fault that waits for this item, if any. Return False if it has reset the connection.
+
+        If another fault already holds the socket, this item's hold begins after that one.
+        """
         stop = self._stop_at(item)
         if stop is not None and stop.breaks:
             self.abort()

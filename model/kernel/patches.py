@@ -1,4 +1,9 @@
-"""Orders the patches of one component so that all of them take effect, and notes which of them act in a run."""
+"""Orders the patches of one component so that all of them take effect, and notes which of them act in a run.
+
+A *patch* is the class of a known bug: a subclass that overrides some methods of a component. A *check* is such a method
+that returns a bool. A patch *acts* when a check answers differently from the method that it overrides, or when any
+other of its methods runs.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -11,7 +16,10 @@ _Method = TypeVar("_Method", bound=Callable[..., bool])
 
 
 def changes_state(method: _Method) -> _Method:
-    """Mark a patch's method that returns a bool, but is no mere check. It is then never called twice."""
+    """Mark a patch's method that returns a bool and has side effects.
+
+    `counting_acts` then does not also call the overridden method to compare their answers.
+    """
     vars(method)["changes_state"] = True
     return method
 

@@ -41,7 +41,7 @@ class FencedMayBeReplaced(ClusterControl):
     def is_duplicate_registration(
         self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int
     ) -> bool:
-        """Only the registration of an unfenced broker can be duplicated."""
+        """Return whether another incarnation of the broker is unfenced and still has a valid session."""
         return not existing.fenced and super().is_duplicate_registration(request, existing, now_us)
 
     def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
@@ -123,7 +123,7 @@ class MigratingController(QuorumController):
         return Result([*records, *changes, ZkMigrationStateRecord(MIGRATION)], AdminResponse(None))
 
     def _append(self, records: list[Any]) -> None:
-        """The copy is never split, however large it is. It stands for Kafka's metadata transaction."""
+        """Append the records. The copy of ZooKeeper's metadata is one batch of any size, for Kafka's transaction."""
         if isinstance(records[-1], ZkMigrationStateRecord):
             self._append_batch(tuple(records))
         else:

@@ -17,6 +17,8 @@ The model differs from Kafka 3.9 in three ways:
   (MIG-SKIPPED-RESYNC).
 - If a controller dies after committing the copy but before updating /migration, the next one continues. Kafka stays
   INACTIVE forever (MIG-UNRECORDED-COPY).
+
+"Plan:" marks a method that queues its work as steps of the driver's running event (see `zk_controller.event_manager`).
 """
 
 from collections.abc import Callable
@@ -319,7 +321,10 @@ class MigrationDriver:
                 self._compare(mirror.paths_of(self._image, changes), self._send_changes, changes)
 
     def _send_changes(self, written: dict[tuple[str, Any], None]) -> None:
-        """Include the newer changes, so that a restarted broker does not get the roles of its previous process."""
+        """Send the changes that were written to ZooKeeper to the ZooKeeper-mode brokers.
+
+        Include the newer changes, so that a restarted broker does not get the roles of its previous process.
+        """
         self._propagator.send_changes(self._image, {**written, **self._changes})
 
     def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:

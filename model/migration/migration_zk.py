@@ -11,6 +11,8 @@ After a lost response, Kafka 3.9 mistakes its own write for another controller's
 instead writes /migration to learn its version, and then compares everything.
 
 Source: KafkaZkClient.tryRegisterKRaftControllerAsActiveController, retryMigrationRequestsUntilConnected.
+
+"Plan:" marks a method that queues its work as steps of the driver's running event (see `zk_controller.event_manager`).
 """
 
 from collections.abc import Callable, Sequence
@@ -68,7 +70,10 @@ class MigrationZk(ControllerZk):
         return found is not None and found != own and found.kraft_controller_epoch >= own.kraft_controller_epoch
 
     def is_one_claim(self, controller: zk.Stat | None, epoch: zk.Stat) -> bool:
-        """Whether one transaction wrote both znodes. A claim between their reads leaves an old epoch."""
+        """Whether one transaction wrote /controller and /controller_epoch, as they were read.
+
+        If another controller's claim came between the two reads, the epoch that was read is outdated.
+        """
         return controller is not None and controller.mzxid == epoch.mzxid
 
     def next_controller_epoch(self, stored: int, epoch: int) -> int:
@@ -133,7 +138,10 @@ class MigrationZk(ControllerZk):
             self.ask([*writes[:deletions], *rest], self._on_written, znode, then, context)
 
     def _on_deleted(self, outcomes: list[ZkOutcome], rest: list[zk.MultiOp], *context: Any) -> None:
-        """Send the rest only now: a resent deletion can be overtaken, and new states must not go into the old topic."""
+        """Send the remaining writes, now that the deletions are confirmed.
+
+        Sent together, they could overtake a resent deletion, and put new partition states into the old topic.
+        """
         if any(outcome.result.error is not None for outcome in outcomes):
             raise ControllerMovedError
         self.ask(rest, self._on_written, *context)

@@ -98,7 +98,7 @@ class MixedCluster(ZkCluster):
         return self.nodes[broker_id]
 
     def session_of(self, node_id: int) -> int | None:
-        """A controller has a session while it takes part in the migration."""
+        """Return a server's ZooKeeper session id, or None. A KRaft controller has one while it has a driver."""
         if node_id not in self.migration_controllers:
             return super().session_of(node_id)
         driver = self.migration_controllers[node_id].driver

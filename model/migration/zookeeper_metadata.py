@@ -2,6 +2,8 @@
 
 `metadata_records` converts it to records: topics with their ids, partitions with their epochs, configurations, quotas,
 credentials, ACLs, and the next free producer id.
+
+"Plan:" marks a method that queues its work as steps of the driver's running event (see `zk_controller.event_manager`).
 """
 
 from collections.abc import Callable

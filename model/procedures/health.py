@@ -119,7 +119,7 @@ class Health:
 
     @property
     def topics(self) -> list[str] | None:
-        """The topics in the metadata that decides; None while nobody has that."""
+        """The topics according to the quorum if it is in control, else to ZooKeeper. None if that has no leader."""
         if self._images:
             return sorted({topic for image in self._images for topic in image.topics})
         if not self._trees or not self._needs_ensemble or (self._needs_quorum and not self._active):
@@ -130,13 +130,16 @@ class Health:
 
     @property
     def known_topics(self) -> dict[int, list[str]]:
-        """Each running broker, and each controller if the quorum decides -> the topics in its own metadata."""
+        """Node id -> the topics in its own metadata: for running brokers, and controllers if they are in control."""
         images = {node_id: self._cluster.servers[node_id].controller.image for node_id in self._quorum if self._images}
         images |= {node_id: broker.image for node_id, broker in self._cluster.running_brokers().items()}
         return {node.node_id: sorted(images[node.node_id].topics) for node in self._enabled if node.node_id in images}
 
     def holds(self, condition: Condition, node_ids: Sequence[int] = ()) -> bool:
-        """Return whether a wait is over. node_ids: the nodes that must also be ready for all but a leader."""
+        """Return whether the condition for which a step waits is met.
+
+        node_ids: nodes that must also be ready, unless the condition is STARTED or LEADER.
+        """
         if condition is Condition.STARTED:
             return True
         if (self._needs_quorum and not self._active) or (self._needs_ensemble and not self._trees):
@@ -165,7 +168,10 @@ class Health:
         return True
 
     def _are_replicas_in_sync(self) -> bool:
-        """A dead broker stays in the ISRs for a while, and a partition without a leader has nobody to report it."""
+        """Return whether every partition has a leader, a full ISR, and all replicas on brokers that work.
+
+        The leaders' ISRs are not enough: a dead broker stays in them for a while, and a partition may have no leader.
+        """
         cluster = self._cluster
         ready = {broker for broker in cluster.brokers if not self._symptom(self._nodes[broker])}
         return (

@@ -168,7 +168,10 @@ class ConfiguredReplica(RaftReplica):
 
 
 class SkippingLoader(MetadataLoader):
-    """After a split a record may name a topic that the broker does not know. Kafka logs that, and goes on."""
+    """A metadata loader that skips the rest of a batch that does not fit its image.
+
+    After the quorum has split, a record may name a topic that the broker does not know. Kafka logs that, and goes on.
+    """
 
     def _apply(self, batch: raft.RaftBatch) -> None:
         try:

@@ -29,7 +29,7 @@ def listed_ids(servers: str) -> tuple[int, ...]:
 
 @dataclass(frozen=True, slots=True)
 class NodeSettings:
-    """A node's settings of `MEMBERSHIP`, and how its others differ from those of the run."""
+    """One node's properties: those named in `MEMBERSHIP`, and its overrides of the run's shared settings."""
 
     values: Changes = field(default_factory=dict)
     is_zookeeper: bool = False
@@ -62,7 +62,7 @@ class NodeSettings:
         return "".join(self[CONNECT].partition("/")[1:]).rstrip("/")
 
     def over(self, shared: Mapping[str, str]) -> dict[str, str]:
-        """Return the node's other settings. shared: those of the run."""
+        """Return the run's `shared` settings with this node's overrides, without those named in `MEMBERSHIP`."""
         merged = {**shared, **self.values}
         return {name: value for name, value in merged.items() if value is not None and name not in MEMBERSHIP}
 

@@ -41,7 +41,10 @@ class ConsumerGroupHeartbeatRequest:
 
 @dataclass(slots=True)
 class ConsumerGroupHeartbeatResponse:
-    """assignment: the partitions that the member may own now, or None if they are unchanged."""
+    """The response to ConsumerGroupHeartbeat.
+
+    assignment: the partitions that the member may own now, or None if they are unchanged.
+    """
 
     error: str | None
     member_id: str | None = None
@@ -58,7 +61,10 @@ class ListGroupsRequest:
 
 
 class ListedGroup(NamedTuple):
-    """protocol: CLASSIC or CONSUMER. protocol_type: such as "consumer" or "connect"; "" if it has only offsets."""
+    """One group in the response to ListGroups.
+
+    protocol: CLASSIC or CONSUMER. protocol_type: such as "consumer" or "connect"; "" if it has only offsets.
+    """
 
     group: str
     protocol: str
@@ -109,8 +115,9 @@ class DescribedConsumer(NamedTuple):
 
 @dataclass(slots=True)
 class DescribeGroupResponse:
-    """A missing group, or one of the other protocol, is GROUP_ID_NOT_FOUND (before version 6: the state "Dead").
+    """The response to DescribeGroups or ConsumerGroupDescribe.
 
+    A missing group, or one of the other protocol, is GROUP_ID_NOT_FOUND (before version 6: the state "Dead").
     assignor: the protocol that a stable classic group has chosen, or the server's assignor of a consumer group.
     members: those of a classic group. consumers: those of a consumer group.
     epoch: the generation or the group epoch.

@@ -20,7 +20,7 @@ class BrokerRegistrationRequest:
 
 @dataclass(slots=True)
 class BrokerRegistrationResponse:
-    """`broker_epoch` is the offset of the registration's batch."""
+    """The response to BrokerRegistration. `broker_epoch` is the offset of the registration's batch."""
 
     error: str | None
     broker_epoch: int = -1
@@ -126,7 +126,10 @@ class AdminRequest:
 
 @dataclass(slots=True)
 class AdminResponse:
-    """`result` depends on the operation, e.g. {"topic_id": ...}. `offset` is the metadata offset after it, or -1."""
+    """The response to an `AdminRequest`.
+
+    `result` depends on the operation, e.g. {"topic_id": ...}. `offset` is the metadata offset after it, or -1.
+    """
 
     error: str | None
     result: dict[str, Any] = field(default_factory=dict)

@@ -170,9 +170,10 @@ class ListOffsetsRequest:
 
 @dataclass(slots=True)
 class ListOffsetsResponse:
-    """A search by time gives the first `batch` that reaches the time, and its base offset; or None and -1.
+    """The response to ListOffsets.
 
-    Kafka goes on to the first such record. Only the reader of a payload knows the times of its records.
+    A search by time gives the first `batch` that reaches the time, and its base offset; or None and -1. Kafka goes on
+    to the first such record. The model's brokers cannot, because they do not decode a real client's batch.
     """
 
     error: str | None
@@ -194,7 +195,10 @@ class DeleteRecordsRequest:
 
 @dataclass(slots=True)
 class DeleteRecordsResponse:
-    """low_watermark: the lowest log start offset of the replicas on live brokers."""
+    """The response to DeleteRecords.
+
+    low_watermark: the lowest log start offset of the replicas on live brokers.
+    """
 
     error: str | None
     low_watermark: int = -1

@@ -60,8 +60,9 @@ class JoinGroupRequest:
 
 @dataclass(slots=True)
 class JoinGroupResponse:
-    """Only the group leader gets `members`, ((member id, subscribed topics), ...), and `member_metadata`.
+    """The response to JoinGroup.
 
+    Only the group leader gets `members`, ((member id, subscribed topics), ...), and `member_metadata`.
     member_metadata: ((member id, instance id, its metadata for `protocol_name`), ...).
     skip_assignment: the leader must not compute an assignment, because the group has one.
     """
@@ -163,7 +164,9 @@ class OffsetCommitRequest:
 
 @dataclass(slots=True)
 class OffsetCommitResponse:
-    """If `error` is None, the offsets of all topics were committed, except those in `refused` (topic -> error).
+    """The response to OffsetCommit.
+
+    If `error` is None, the offsets of all topics were committed, except those in `refused` (topic -> error).
 
     The other fields exist only for checkers and reports. record_offset: the offset of the last commit record.
     partition: the partition that holds it, such as "__consumer_offsets-0".
@@ -194,8 +197,9 @@ class OffsetFetchRequest:
 
 @dataclass(slots=True)
 class OffsetFetchResponse:
-    """offsets: entries of ((topic, partition), offset or -1). leader_epochs: the epoch of each entry, or -1.
+    """The response to OffsetFetch.
 
+    offsets: entries of ((topic, partition), offset or -1). leader_epochs: the epoch of each entry, or -1.
     unstable: the partitions with an offset in an open transaction, if the request requires stable offsets. `error` is
     then UNSTABLE_OFFSET_COMMIT, which Kafka sends only for these partitions, and their offset is -1.
     metadata: the text of each entry.

@@ -19,7 +19,11 @@ _COUNTS = {"*": (0, None), "+": (1, None), "?": (0, 1)}
 
 
 class _State(NamedTuple):
-    """test: one character or an anchor; None always passes. jumps: the distances to the states that follow."""
+    """A state of the automaton to which a pattern is compiled.
+
+    test: matches one character or an anchor; None always passes.
+    jumps: the positions of the next states, relative to this one.
+    """
 
     test: re.Pattern[str] | None
     jumps: tuple[int, ...]

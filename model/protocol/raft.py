@@ -94,7 +94,7 @@ class VoteRequest:
 
 @dataclass(slots=True)
 class VoteResponse:
-    """`leader_id` and `leader_epoch` are the latest that the voter knows."""
+    """The response to Vote. `leader_id` and `leader_epoch` are the latest that the voter knows."""
 
     error: str | None
     leader_id: int | None

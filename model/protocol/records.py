@@ -43,7 +43,8 @@ class Payload(NamedTuple):
     """A batch as a real client encoded it.
 
     name: identifies the batch in the history, where its records are `<name>#0`, `<name>#1` and so on.
-    has_timestamps: if not, `max_timestamp_us` is the time of the append, as Kafka takes that of the file.
+    has_timestamps: its records have timestamps. If not, `max_timestamp_us` is the time of the append, which stands for
+    the segment file's modification time that Kafka uses.
     """
 
     name: str
@@ -54,7 +55,11 @@ class Payload(NamedTuple):
 
 
 class _Named:
-    """names: the names of the records in the history, once a replica has needed them. A changed copy has none."""
+    """The base of `RecordBatch`, which caches the names that its records have in the history.
+
+    names: None until a replica first needs them. It is not a dataclass field, so a copy made with `replace` starts with
+    an empty cache.
+    """
 
     __slots__ = ("names",)
 

@@ -13,7 +13,7 @@ UNSET = -1
 
 
 class ShareKey(NamedTuple):
-    """A share-partition: one group's state of one partition. Its text decides about its share coordinator."""
+    """The key of a share-partition. Its text, `group:topic id:partition`, determines its share coordinator."""
 
     group: str
     topic_id: str
@@ -24,7 +24,7 @@ class ShareKey(NamedTuple):
 
 
 class Acknowledgement(NamedTuple):
-    """What a member says about the offsets from `first` to `last`, inclusive. how: as in the history."""
+    """A member's acknowledgement of the offsets from `first` to `last`, inclusive. `how` is its type, such as RENEW."""
 
     first: int
     last: int
@@ -74,7 +74,7 @@ class ShareGroupHeartbeatRequest:
 
 @dataclass(slots=True)
 class ShareGroupHeartbeatResponse:
-    """assignment: None if it is unchanged."""
+    """The response to ShareGroupHeartbeat. `assignment` is None if it is unchanged."""
 
     error: str | None
     member_epoch: int = 0
@@ -161,7 +161,10 @@ class DescribeShareOffsetsRequest:
 
 
 class ShareOffset(NamedTuple):
-    """lag: how many offsets up to the high watermark are not finished; -1 if that is not known."""
+    """One partition in the response to DescribeShareGroupOffsets.
+
+    lag: how many offsets up to the high watermark are not finished; -1 if that is not known.
+    """
 
     error: str | None
     start_offset: int = UNSET

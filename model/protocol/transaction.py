@@ -30,7 +30,7 @@ class AddPartitionsToTxnRequest:
 
 @dataclass(slots=True)
 class AddPartitionsToTxnResponse:
-    """`error` is None if all partitions are in the transaction.
+    """The response to AddPartitionsToTxn. `error` is None if all partitions are in the transaction.
 
     refused: the error of each partition that has one, if the partitions differ. `error` is then one of these, and never
     OPERATION_NOT_ATTEMPTED. If `refused` is empty, `error` holds for all partitions.
@@ -100,7 +100,10 @@ class WriteTxnMarkersRequest:
 
 @dataclass(slots=True)
 class WriteTxnMarkersResponse:
-    """results: for each marker of the request, the error of each partition; None if the marker is committed there."""
+    """The response to WriteTxnMarkers.
+
+    results: for each marker of the request, the error of each partition; None if the marker is committed there.
+    """
 
     results: tuple[dict[TopicPartition, str | None], ...]
 
@@ -130,7 +133,10 @@ class TxnOffsetCommitRequest:
 
 @dataclass(slots=True)
 class TxnOffsetCommitResponse:
-    """`refused` has the partitions that the broker refused before it asked the coordinator; `error` is for the rest."""
+    """The response to TxnOffsetCommit.
+
+    `refused` has the partitions that the broker refused before it asked the coordinator; `error` is for the rest.
+    """
 
     error: str | None
     refused: dict[TopicPartition, str] = field(default_factory=dict)

@@ -74,7 +74,10 @@ class LeaderAndIsrRequest:
 
 @dataclass(slots=True)
 class LeaderAndIsrResponse:
-    """`error` applies to the whole request. `partition_errors` lists only the partitions that failed."""
+    """The response to LeaderAndIsr.
+
+    `error` applies to the whole request. `partition_errors` lists only the partitions that failed.
+    """
 
     error: str | None
     partition_errors: tuple[tuple[TopicPartition, str], ...] = ()
@@ -115,7 +118,10 @@ class StopReplicaRequest:
 
 @dataclass(slots=True)
 class StopReplicaResponse:
-    """`error` applies to the whole request. `partition_errors` lists only the partitions that failed."""
+    """The response to StopReplica.
+
+    `error` applies to the whole request. `partition_errors` lists only the partitions that failed.
+    """
 
     error: str | None
     partition_errors: tuple[tuple[TopicPartition, str], ...] = ()
@@ -131,7 +137,10 @@ class ControlledShutdownRequest:
 
 @dataclass(slots=True)
 class ControlledShutdownResponse:
-    """`remaining` lists the partitions that the broker still leads. It may shut down when there are none."""
+    """The response to ControlledShutdown.
+
+    `remaining` lists the partitions that the broker still leads. It may shut down when there are none.
+    """
 
     error: str | None
     remaining: tuple[TopicPartition, ...] = ()

@@ -223,7 +223,10 @@ class ConnectRequest:
 
 @dataclass(slots=True)
 class ConnectResponse:
-    """`session_id` is 0 if the session has expired. `timeout_us` is the negotiated session timeout."""
+    """The server's response to a `ConnectRequest`.
+
+    `session_id` is 0 if the session has expired. `timeout_us` is the negotiated session timeout.
+    """
 
     session_id: int
     timeout_us: int

@@ -4,6 +4,9 @@ A new leader first writes a LeaderChange record. It commits nothing before that 
 KAFKA-12619). It sends new records to waiting followers at once. Its own log counts towards the majority only after the
 fsync, because Kafka flushes the log on the same thread (RaftFsync.tla: LeaderFsyncBeforeIncludeInQuorum). A leader
 resigns if no majority has fetched for 1.5 fetch timeouts (CheckQuorum, KAFKA-15489).
+
+A *parked* fetch waits for new records, as in Kafka's purgatory. An *idle poll* is a parked fetch whose empty rounds are
+not simulated until something *wakes* it (`kernel.long_poll`).
 """
 
 from typing import Any
@@ -378,7 +381,10 @@ class LeaderRole(ElectionRole):
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
 
     def _wake_fetches_of(self, replica_id: int) -> None:
-        """A late fetch on an old connection lowers the replica's offset. Its next fetch must correct that."""
+        """Wake the replica's idle polls, so that its next fetch is simulated.
+
+        A late fetch on an old connection lowers the replica's offset. Its next fetch must correct that.
+        """
         for fetch in self._parked:
             if fetch.idle_poll is not None and fetch.request.replica_id == replica_id:
                 fetch.idle_poll.wake()

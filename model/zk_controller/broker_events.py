@@ -3,6 +3,8 @@
 The registered brokers are compared with the known ones by id and by broker epoch. A broker with a higher epoch has
 bounced, which counts as a failure followed by a start-up (KIP-380). When a broker fails, its partitions first get new
 leaders. Then its replicas leave their ISRs.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from fencepost.model.kernel.connection import Reply

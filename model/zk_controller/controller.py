@@ -1,4 +1,7 @@
-"""The controller of one ZooKeeper-mode broker (KafkaController.scala): election, failover, resignation and events."""
+"""The controller of one ZooKeeper-mode broker (KafkaController.scala): election, failover, resignation and events.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
+"""
 
 from collections.abc import Callable
 from functools import partial
@@ -307,7 +310,7 @@ class ZkController:
             self.parts.channels.add_broker(broker_id)
 
     def _update_brokers(self) -> None:
-        """The first UpdateMetadata carries no partitions."""
+        """Send the new controller's first UpdateMetadata to all brokers. It carries no partitions."""
         self.parts.send_update_metadata(self.parts.context.live_or_shutting_down(), [], is_first=True)
 
     def _observe_ready(self) -> None:

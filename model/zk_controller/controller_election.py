@@ -3,6 +3,8 @@
 One multi creates /controller and increments /controller_epoch, conditional on the version that was read before. So each
 epoch has only one winner, and every later write is checked against the new version. If the multi fails, both znodes are
 read again. Our own id with the expected epoch means that we won and the response was lost.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Callable
@@ -115,7 +117,7 @@ class ControllerElection:
         self._failover()
 
     def must_give_up_failed_failover(self) -> bool:
-        """A controller whose failover has ended early must not serve with its incomplete context."""
+        """Return True: a controller whose failover has ended early resigns, because its context is incomplete."""
         return True
 
     def _move_controller(self) -> None:

@@ -5,6 +5,8 @@ a zombie's writes fail (KAFKA-6082). Partition states also use compare-and-set o
 
 If an attempt was lost with its connection and the retry fails, the znode is read again. If it holds the intended state
 at the next version, the first attempt succeeded. Kafka 3.9 treats that as another writer's change and gets stuck.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Callable, Iterable, Sequence

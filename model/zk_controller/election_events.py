@@ -9,6 +9,8 @@ and watches these znodes as Kafka does, but nothing in the model writes them.
 
 Source: KafkaController.processReplicaLeaderElection, processApiPartitionReassignment and
 checkAndTriggerAutoLeaderRebalance.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Callable

@@ -5,6 +5,8 @@ epoch, change already applied (a success, so that retries are harmless), partiti
 members. ZooKeeper mode ignores the broker epochs of ISR members. The write is a compare-and-set and is not retried.
 
 Unlike Kafka, the model also refuses to add a broker that is no replica (ZK-INTERRUPTED-CANCELLATION).
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from functools import partial

@@ -130,7 +130,7 @@ class MetadataRecords:
     # --- kinds of znodes ----------------------------------------------------------------------------------------------
 
     def _on_broker(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
-        """A registration sets its data again in the same transaction. That is not a second registration."""
+        """Return the records for a change of /brokers/ids/<id>: a registration, its end, or none for new data."""
         broker_id = int(path.rpartition("/")[2])
         known = self._brokers.pop(broker_id, None)
         if data is None:

@@ -4,6 +4,8 @@ NonExistent -> New -> Online <-> Offline -> NonExistent. A new partition goes on
 and gets its own znodes. Every other transition to Online is an election: read the states, choose leaders, write by
 compare-and-set, and retry on a version conflict. A state that a later controller wrote is not changed. The replicas
 receive the new state in a LeaderAndIsr request.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Callable, Sequence

@@ -4,6 +4,8 @@ Until all target replicas are in the ISR, the partition has both the old and the
 leader epoch and sends LeaderAndIsr, and the new replicas begin to fetch. Then the new replicas go online, a target
 replica is elected if necessary, the removed replicas are stopped and deleted, and the target becomes the assignment. A
 reassignment is stored in /brokers/topics/<topic> from the start, so that the next controller can continue it.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Sequence
@@ -140,7 +142,11 @@ class PartitionReassignment:
     def _fence(
         self, states: dict[TopicPartition, LeaderAndIsr | None], partition: TopicPartition, dropped: Sequence[int]
     ) -> None:
-        """The leader gets this state only with the new assignment, and cannot change the ISR until then."""
+        """Write the partition's state with the next leader epoch, and without the `dropped` replicas.
+
+        The ISR stays as it is if it would become empty. The leader gets this state only with the new assignment, and
+        cannot change the ISR until then.
+        """
         state = states[partition]
         if state is not None and not self._partitions.is_of_later_controller(state):
             isr = tuple(member for member in state.isr if member not in dropped) or state.isr

@@ -3,6 +3,8 @@
 New -> Online <-> Offline -> ReplicaDeletionStarted -> ReplicaDeletionSuccessful -> NonExistent, plus
 ReplicaDeletionIneligible. A replica that goes offline is stopped and leaves the ISR, which raises the leader epoch. The
 last member stays in the ISR, and the partition then has no leader.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,7 @@
-"""In which epoch a controller has sent each of its requests to ZooKeeper. No node reads this: it is for the witness."""
+"""Remembers the controller epoch in which each write to ZooKeeper was sent.
+
+Kafka has nothing like it, and no node reads it. `cluster.write_witness` uses it to detect a deposed controller's write.
+"""
 
 from typing import NamedTuple
 
@@ -11,7 +14,7 @@ class Sender(NamedTuple):
 
 
 class SentWrites:
-    """senders: by the session id and the xid of a write."""
+    """The controllers' writes of one run. `senders` maps a write's (session id, xid) to its `Sender`."""
 
     def __init__(self) -> None:
         self.senders: dict[tuple[int, int], Sender] = {}

@@ -6,6 +6,8 @@ deleted. A dead replica, an error response or a reassignment makes the topic ine
 
 A returning broker resumes a deletion even during a reassignment, which is then dropped. Kafka 3.9 continues the
 reassignment, and may block the deletion forever.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from collections.abc import Collection, Iterable

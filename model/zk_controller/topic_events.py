@@ -2,6 +2,8 @@
 
 Source: KafkaController.processTopicChange, processPartitionModifications, processTopicDeletion and
 processIsrChangeNotification.
+
+"Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
 from fencepost.model.protocol import zookeeper as zk

@@ -283,7 +283,10 @@ class Leader:
             self._commit(first)
 
     def _rests_on_own_copy(self, outstanding: _Outstanding) -> bool:
-        """Return whether a commit counts the leader's log. It does not ask `is_quorum`, whose mistakes it must show."""
+        """Return whether a commit relies on the leader's own log: the leader has acknowledged it, or no majority has.
+
+        It counts without `is_quorum`, so that a bug in that method cannot hide.
+        """
         is_minority = 2 * len(outstanding.acknowledged) <= len(self.peer.ensemble)
         return is_minority or self.peer.node.node_id in outstanding.acknowledged
 

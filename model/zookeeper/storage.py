@@ -112,7 +112,7 @@ class Storage:
             self.await_epochs(waiter, *waiter_args)
 
     def await_epochs(self, then: Then, *args: Any) -> None:
-        """Call `then` when no epoch is being written. QuorumPeer's thread is blocked in `writeLongToFile` so long."""
+        """Call `then` when no epoch file is being written. ZooKeeper's thread blocks in `writeLongToFile` instead."""
         if self._epoch_writes:
             self._waiting_for_epochs.append((then, args))
         else:

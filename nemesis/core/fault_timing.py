@@ -12,7 +12,7 @@ _SHORTEST_US = 20_000
 
 
 class Stressed(Enum):
-    """A protocol that gets more faults, because the run has a feature that matters there."""
+    """A part of the cluster that gets extra bursts of faults, because a feature of the run depends on it."""
 
     QUORUM = auto()
     CONTROLLER = auto()

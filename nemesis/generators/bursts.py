@@ -1,9 +1,10 @@
-"""Bursts: many faults within a few timeouts. Branches of the search use them.
+"""Bursts: episodes with many faults within a few timeouts. Branches use them, as do runs with `FaultTiming.stressed`.
 
-Most episodes wait for a timeout, and the simulation spends that time on heartbeats. A restart or an operator changes
-the cluster at once. So a burst has many changes for its cost, and each meets the unfinished work of those before it.
+Most episodes wait for a timeout, and the simulation spends that time on heartbeats. A restart or an admin request
+changes the cluster at once. So a burst is cheap to simulate, and each change meets the unfinished work of earlier ones.
 
-The time between two changes is the *beat*. The steps of the general episodes take it for the group's timeout.
+The *beat* is the time between two changes. A burst passes it to the general `steps` in place of the group's timeout, so
+that their faults are as short as the burst needs. A *group* is the nodes that run one protocol (see `groups`).
 """
 
 from collections.abc import Iterator
@@ -63,7 +64,7 @@ def churn(context: Context) -> list[Fault]:
 
 
 def backlog(context: Context) -> list[Fault]:
-    """Keep one node from some others while changes pile up. It then meets them all at once, or after its successor."""
+    """Keep one node from some others while changes pile up. It learns of them all at once, perhaps already deposed."""
     rng, group = context.rng, context.group
     changes, work = rng.between(3, 7), _work(context)
     length_us = rng.between(context.timeout_us // 2, context.timeout_us * 5 // 2)
@@ -120,7 +121,7 @@ def first_election(context: Context) -> list[Fault]:
 
 
 def bare_majority(context: Context) -> list[Fault]:
-    """Change the voters while one is unavailable, so that all others count. One may crash as it learns of that."""
+    """Change the voters while one is cut off, so that the majority has little to spare. A node may crash meanwhile."""
     rng, group = context.rng, context.group
     duration_us = rng.between(4 * context.timeout_us, 6 * context.timeout_us)
     away = cut_from_peers(context, None, group.follower, duration_us)

@@ -1,7 +1,8 @@
-"""The further faults of a branch. They know what the run did around a handover, and no particular bug.
+"""Generates the faults that a branch adds to a run that has passed. They aim at a handover, and at no particular bug.
 
-A run is deterministic, so everything up to the first further fault happens again. That fault therefore waits for a
-message or an observation that is sure to come. Those that follow it are steps of the general episodes.
+A *moment* is a message or an observation of the original run, with its time and node. A run is deterministic, so the
+branch repeats all moments up to its first added fault. That fault, the *opening*, waits for one of them, and so is sure
+to be triggered. A *sequel* of general `steps` may follow. A *group* is the nodes that run one protocol (see `groups`).
 """
 
 from collections.abc import Callable, Sequence
@@ -59,7 +60,7 @@ class HandoverContext:
 
     handover_us: when the successor took over.
     nodes: the successor and, if it is known, its predecessor.
-    moments: at least one. None is before `Context.at_us`.
+    moments: the points that the run reached, from `Context.at_us` on. It is never empty.
     """
 
     handover_us: int
@@ -192,7 +193,7 @@ _SEQUEL = mix(
 
 
 def continuation(context: Context, around: HandoverContext) -> list[Fault]:
-    """Return a few faults, of which the first lands inside the scene. They may be of kinds that are not enabled."""
+    """Return a few faults, of which the first waits for one of the moments. Their kinds need not be enabled."""
     faults: list[Fault] = context.rng.weighted(_OPENINGS)(context, around)
     return _with_sequel(context, faults, sometimes(_SEQUEL, 1, 2)) if faults else []
 
@@ -261,7 +262,7 @@ def late_commit(context: Context, commits: Sequence[Moment]) -> list[Fault]:
 
 
 def overtaking(context: Context, requests: Sequence[Moment]) -> list[Fault]:
-    """Stop a node at one of its requests, and change what it has read before. It then goes on with the same work."""
+    """Hold a node's request, and change the cluster meanwhile. The node then goes on with what it read before."""
     rng, group = context.rng, context.group
     request = rng.choice(requests)
     # The sender must not give up on its connection.

@@ -1,6 +1,8 @@
-"""The groups of nodes that run a protocol together: a leader, its followers, and what they do and send.
+"""The groups at which episodes aim. A *group* is the nodes that run one protocol, and not a consumer group.
 
-The general generators know only this shape, so each of them applies to every group.
+Examples are the quorum, the controller with its brokers, and the replicas of a partition. Each is described in the same
+way: a leader, its followers, their timeouts and messages, and the *points* (failpoints, messages and observations) that
+they pass. The general generators use only this description, so each of them applies to every group.
 """
 
 from collections.abc import Callable
@@ -56,19 +58,23 @@ _CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition"
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """One protocol and the nodes that run it.
+    """One protocol and the nodes that run it. A point or message that is listed several times is chosen more often.
 
-    partition: the partition that requests name. member: any node that can lead.
-    peers, upstream: the type of the followers, and of the nodes that the group depends on, as in the field `others`.
+    partition: the partition for faults that need one, such as a reassignment.
+    leader, follower, member: the targets for its leader, a follower, and any node that can lead.
+    peers: the followers' type of node, as in a fault's field `others`, such as "brokers".
+    upstream: the type of node that the group depends on, such as "controllers". For the quorum it equals `peers`.
     timeouts_us: its timeouts. After the first one, a silent leader is replaced.
-    election: the points that choose a new leader. takeover: the points that it then passes, in order; a
-    healthy group passes the last two again and again. rejoined: the point at which a follower is back.
+    election: the points of the election of a new leader.
+    takeover: the points that a new leader passes, in order. A healthy group passes the last two again and again.
+    rejoined: the point at which a follower is back.
     steps: the points that mark progress or a change of state.
-    messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
+    messages: the types of its messages.
+    requests: the kinds of fault with which an operator gives it work, such as `create-topic`.
+    inner: for a coordinator, the points in the middle of an operation, such as a transaction or a rebalance.
+    loading: for a coordinator, the points at which a new one reads its log.
     restarting: the types of message with which a follower leaves and is taken back.
     commands: the types of the leader's requests that a successor sends again.
-    inner: the points between the steps of its operations. loading: those at which a new leader reads its state.
-    Only coordinators have these two. A point or message that is listed several times is chosen more often.
     """
 
     partition: str
@@ -127,7 +133,7 @@ def _weighted(*messages: str) -> tuple[str, ...]:
 
 
 def _home(timing: FaultTiming, partition: str, topic: str) -> str:
-    """Return the partition of a coordinator's topic that stands for `partition`."""
+    """Return a partition of a coordinator's `topic`, chosen by the position of `partition` in the run's list."""
     homes = [partition for partition in timing.partitions if partition.startswith(topic)] or [partition]
     return homes[timing.partitions.index(partition) % len(homes)] if partition in timing.partitions else homes[0]
 

@@ -2,6 +2,10 @@
 
 Campaigns, their branches and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
 table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks another.
+
+A *group* is the nodes that run one protocol. A *general* episode works on any group, and a *sequence* is a scripted one
+for a particular weakness. Consecutive seeds cycle through the types of schedule in `ROUND`. So a *general seed* has
+general episodes, and a *single seed* repeats one sequence.
 """
 
 from dataclasses import dataclass
@@ -74,10 +78,12 @@ from fencepost.nemesis.sequences.kraft import FaultSequence
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A generator of episodes.
+    """A named generator of episodes, as a row of one of this module's tables.
 
+    weight: how often it is chosen, relative to the other entries of its table.
     modes: where it applies. In a migration, `kraft` and `zk` mean the side that the seed targets.
-    turns: the number of seeds in a round that repeat only this sequence. Narrower time windows need more.
+    turns: the seeds that repeat one sequence take the sequences in rotation, and this one gets so many seeds of each
+    rotation. Narrower time windows need more.
     quorum_weight: the weight in a series of episodes that hits only the quorum, if it differs.
     """
 
@@ -173,7 +179,7 @@ def _name(sequence: FaultSequence) -> str:
 
 
 def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, ...]:
-    """Return the entries for rows of a sequence, its weight and turns in KRaft mode, and those in ZooKeeper mode."""
+    """Return the entries for rows of (sequence, KRaft weight, KRaft turns, ZooKeeper weight, ZooKeeper turns)."""
     entries = []
     for sequence, kraft_weight, kraft_turns, zk_weight, zk_turns in rows:
         entries.append(Entry(_name(sequence), kraft_weight, scripted(sequence), ("kraft",), kraft_turns))

@@ -10,6 +10,9 @@
 
 If the workload has transactions or sets how consumers rebalance, some general seeds hit only those coordinators and
 their clients. Some general seeds fall quiet before the heal: no later fault repairs what the last episode has left.
+
+A *selection* is a value of `--faults`, and a *mix* is `general`, `all` or `core`. A seed *falls quiet* when it stops
+starting faults early. A *series* is episodes that follow each other. The package's docstring has the other terms.
 """
 
 from collections.abc import Callable, Sequence
@@ -110,7 +113,11 @@ def _with_more(selection: str) -> tuple[str, str]:
 
 
 class Plan(NamedTuple):
-    """What a seed does. use: one of the registry's kinds of seed. quiet_us: when it falls quiet, or None."""
+    """The type of schedule that a seed gets.
+
+    use: GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED or COORDINATORS_SEED of the `registry`.
+    quiet_us: the time from which no new fault is due, or None if faults go on until the heal.
+    """
 
     use: str
     quiet_us: int | None = None
@@ -132,7 +139,7 @@ def plan_of(streams: Callable[[str], RandomSource], timing: FaultTiming, selecti
 
 
 def use_of(seed: int) -> str:
-    """Return the seed's place in the round of the default campaign."""
+    """Return the type of schedule that the seed gets by default. Consecutive seeds cycle through `registry.ROUND`."""
     return registry.ROUND[seed % len(registry.ROUND)]
 
 
@@ -237,9 +244,10 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, p
 
 
 def with_lasting_fault(faults: Sequence[Fault], from_us: int) -> list[Fault]:
-    """Return the faults so that the last crash or isolation from this time on remains, if there is one.
+    """Return the faults, with the last crash or isolation from `from_us` on made permanent, if there is one.
 
-    A deadline can be longer than the fault phase. The node's return would repair what the others fail to.
+    The other nodes may be allowed more time to recover than the faults last. If the node came back at the heal, it
+    would hide that they cannot recover without it.
     """
     possible = [fault for fault in faults if fault.kind in REMAINING and fault.begin_us >= from_us]
     last = max(reversed(possible), key=lambda fault: fault.begin_us, default=None)
@@ -279,7 +287,7 @@ def _generate_for_coordinators(swarm: Swarm) -> list[Fault]:
 
 
 def _coordinator_series(swarm: Swarm) -> list[Fault]:
-    """Return a series of two of the episodes for coordinators, or of one."""
+    """Return episodes up to the heal, all drawn from one or two entries of `registry.AT_COORDINATORS`."""
     weighted = [(entry, entry.weight) for entry in registry.AT_COORDINATORS]
     entries = [(swarm.rng.weighted(weighted), 1) for _ in range(swarm.rng.between(1, 2))]
     return replace(swarm, entries=entries, groups=coordinator_groups(swarm.timing)).back_to_back()

@@ -1,4 +1,15 @@
-"""Build a schedule from the registry. Each seed uses its own random subset of episodes, groups and kinds."""
+"""Draws the episodes of a schedule from a random subset of the `registry` (swarm testing).
+
+If every schedule drew from everything, some faults would always mask others. The terms:
+
+- An *episode* is a few faults that belong together, such as the crash of a leader and then of its successor.
+- A *group* is what an episode aims at: the nodes that run one protocol, such as the quorum or a partition's replicas.
+  It is not a consumer group (see `groups`).
+- An *entry* is a named, weighted generator of episodes in the registry.
+- A *sequence* is an entry with a scripted order of faults, which chooses its own kinds and targets.
+- The *effect* of a kind of fault is its category, such as crash, silence or lag.
+- A *swarm* is the entries, groups and kinds that may be drawn.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -27,7 +38,7 @@ T = TypeVar("T")
 
 
 def by_effect(kinds: Sequence[str]) -> dict[str, list[tuple[str, int]]]:
-    """Return these kinds with their weights, by effect."""
+    """Return effect -> [(kind, weight)] for these kinds of fault."""
     table: dict[str, list[tuple[str, int]]] = {}
     for kind in kinds:
         effect = next((effect for effect, weights in KIND_WEIGHTS.items() if kind in weights), OTHER)
@@ -57,7 +68,11 @@ def _subset(rng: RandomSource, weighted: Sequence[tuple[T, int]]) -> list[tuple[
 
 @dataclass(frozen=True, slots=True)
 class Swarm:
-    """The episodes, groups and kinds that one schedule uses, with their weights. Most episodes hit `partition`."""
+    """The entries, groups and kinds of fault from which episodes are drawn, each with its weight.
+
+    kinds: by their effect.
+    partition: the partition at which most episodes aim.
+    """
 
     rng: RandomSource
     timing: FaultTiming
@@ -68,7 +83,7 @@ class Swarm:
 
     @classmethod
     def of_all(cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[Entry], kinds: Sequence[str]) -> "Swarm":
-        """Return the swarm that leaves nothing out."""
+        """Return the swarm with all of the run's groups, all these kinds, and the entries that fit the mode."""
         return cls(
             rng,
             timing.normalized(),
@@ -79,7 +94,7 @@ class Swarm:
         )
 
     def narrowed(self) -> "Swarm":
-        """Return a random subset. Most have a single group."""
+        """Return a swarm with a random subset of the entries, groups and kinds. It usually has a single group."""
         rng = self.rng
         chosen = [(rng.weighted(self.groups), 1)] if rng.chance(4, 5) else _subset(rng, self.groups)
         is_quorum = chosen == [(groups.quorum, 1)]

@@ -89,7 +89,7 @@ class ClockDrift(ClockKind):
     description = "the wall clock of {nodes} drifted by {rate_ppm}"
 
     def begin(self, injection: Injection) -> None:
-        """Keep the start time in `remaining`. `state` is the offset so far, in microseconds."""
+        """Start the drift. `injection.remaining` keeps its start time, and `state` the offset in microseconds."""
         injection.remaining = [injection.cluster.now_us]
         injection.after(_STEP_US, self._step)
 

@@ -47,7 +47,7 @@ class CallFault:
         self._end_us = injection.cluster.now_us + self.fault.duration_us
 
     def hits(self, host: int, dependency: str, is_call: bool) -> bool:
-        """Return whether it hits a step, and count that. It ends when it has hit `times` times.
+        """Return whether the fault hits this call or new connection. It ends after `times` hits.
 
         is_call: False for the opening of a connection, which `call` does not count.
         """

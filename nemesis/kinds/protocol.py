@@ -2,6 +2,8 @@
 
 Such a fault counts as injected when it first meets a request, and is recorded then. If it ends before that, it is
 recorded as skipped.
+
+A fault *meets* a request when it changes what the client gets for it.
 """
 
 from typing import ClassVar
@@ -32,7 +34,10 @@ class ActiveFault:
 
 
 class ProtocolKind(Kind):
-    """unmet: why a fault that met nothing is skipped. `{request}` is a placeholder."""
+    """The base of the kinds that the brokers' listeners for real clients carry out.
+
+    unmet: the reason that is recorded if a fault ends without having affected a request. `{request}` is a placeholder.
+    """
 
     plane = "protocol"
     has_target = False

@@ -143,7 +143,10 @@ class Hold(OthersKind):
 
 
 class MessageKind(Kind):
-    """A fault on one connection, from the message of its trigger on. families: the points that it can wait for."""
+    """The base of the kinds that hit one connection, beginning with the message that has fired their trigger.
+
+    families: the prefixes of the points that the trigger may have, such as `sent:`.
+    """
 
     plane = "network"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "here"}
@@ -155,7 +158,7 @@ class MessageKind(Kind):
         return f'{self.name} needs a message without a delay, such as "at_point": {{"point": "sent:ProduceRequest"}}'
 
     def inject(self, injection: Injection) -> None:
-        """The message is still in flight, because every link has a latency."""
+        """Hit the message that has fired the trigger. It is still in flight, because every link has a latency."""
         sender, receiver, socket = injection.occurrence
         if sender != injection.target or receiver is None:
             injection.skip(SkipReason.of("{node} did not send the message", injection.target))

@@ -27,7 +27,7 @@ class ExpireSession(ProcessKind):
         return node in cluster.brokers
 
     def skip_reason(self, injection: Injection) -> str | None:
-        """End the session here, because only the attempt shows whether there is one."""
+        """End the node's session, or return why that failed. Only the attempt shows whether it has one."""
         ended = injection.cluster.expire_session(injection.target)
         return None if ended else SkipReason.of("{node} has no session that somebody could end", injection.target)
 
@@ -45,11 +45,11 @@ class SlowController(ProcessKind):
     heal_rank = 3
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """In ZooKeeper mode every broker has a controller."""
+        """Return whether the node runs a controller. In ZooKeeper mode every broker does."""
         return node in (cluster.controllers or cluster.brokers)
 
     def skip_reason(self, injection: Injection) -> str | None:
-        """Slow the controller down here, because only the attempt shows whether there is one."""
+        """Slow the node's controller down, or return why that failed. Only the attempt shows whether it has one."""
         slowed = injection.cluster.slow_controller(injection.target, injection.fault.delay_us or 0)
         return None if slowed else SkipReason.of("{node} has no controller with a queue", injection.target)
 

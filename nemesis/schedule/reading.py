@@ -218,7 +218,7 @@ def _target(data: dict[str, Any], where: str) -> dict[str, Any]:
 
 
 def _own_fields(data: dict[str, Any], where: str) -> dict[str, Any]:
-    """The fields that the kind brings along."""
+    """Read the fields that are specific to the fault's kind. Raises FaultError for a missing, unknown or wrong one."""
     kind = KINDS[data["kind"]]
     for name in kind.needs:
         if name not in data:

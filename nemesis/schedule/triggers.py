@@ -119,9 +119,11 @@ class Triggers:
             self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
 
     def _is_new(self, wait: _Wait, sender: int, receiver: int | None, socket: Any) -> bool:
-        """Note a message, and return whether it is the first of its kind. The trigger may name either of its ends.
+        """Note a message for a `sent:new` trigger, and return whether it is the first of its kind.
 
-        The kind is the type, with what the sender has sent or else observed just before, in the same instant.
+        Two messages are of one kind if they have the same type and the same predecessor. That is the type of message
+        that the sender sent just before in the same instant, or else the observation that it recorded then. The
+        trigger's conditions on nodes may fit either the sender or the receiver.
         """
         trigger = wait.trigger
         if trigger.by is not None and self._bindings.named.get(trigger.by) not in (sender, receiver):

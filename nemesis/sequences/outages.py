@@ -1,4 +1,8 @@
-"""A broker that has just returned takes over. It knows least about the remote segments, and its own differ most."""
+"""A sequence for tiered storage, in which a replica that has just returned must take over its partition.
+
+Of all replicas, it knows least about the remote segments, and its local segments differ most from them. The *outage* is
+the time in which the leader and another follower are down.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -10,7 +14,7 @@ from fencepost.nemesis.schedule.reading import without_dangling
 
 
 def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming, named: Collection[str]) -> list[Fault]:
-    """Return the faults. For most seeds, an outage of the first partition replaces the early ones.
+    """Return the schedule, for most seeds with an outage of the first partition in place of its early faults.
 
     One follower falls behind, and returns. The other replicas stop when it has caught up. Or they stop before that, and
     an operator elects it uncleanly.

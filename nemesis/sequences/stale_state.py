@@ -52,7 +52,7 @@ def last_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
 
 
 def long_absence(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker is shut down, or cut off from other brokers, until the heal. Its return saves nothing that waits."""
+    """A follower is shut down, or cut off from other brokers, until the heal. The others must go on without it."""
     if rng.chance(1, 2):
         return [Fault("shutdown", timing.end_us, at_us, None, follower_of(partition))]
     return [Fault("cut-roles", timing.end_us, at_us, None, follower_of(partition), others="brokers")]

@@ -2,6 +2,9 @@
 
 A group is the last value of each of its keys, so compaction does not change it. The group's record lists the subscribed
 topics where Kafka has their hash, and so needs no records for regular expressions.
+
+A *table* is one type of record: the group epoch, the epoch of the target assignment, and the members' metadata, targets
+and current assignments. A *row* is one key of that type.
 """
 
 from collections.abc import Iterable
@@ -22,7 +25,7 @@ def _listed(partitions: Iterable[TopicIdPartition]) -> str:
 
 
 class ConsumerKey(NamedTuple):
-    """One row of one table of a group."""
+    """The key of a consumer group's record. `member_id` is "" for a record about the whole group."""
 
     group: str
     table: str
@@ -91,10 +94,11 @@ class MemberTarget(NamedTuple):
 
 
 class CurrentAssignment(NamedTuple):
-    """How far a member has come.
+    """A member's epoch and partitions, on its way to its target assignment.
 
     assigned, revoking: (partition, the epoch in which the member got it), sorted (KIP-1251).
-    sequence: not in Kafka. That of the member's last request that wrote this record.
+    sequence: the number of the member's request that last wrote this record. Kafka lacks this field; the model refuses
+    late heartbeats by it.
     """
 
     epoch: int = 0

@@ -167,6 +167,6 @@ class GroupCoordinator(TransactionalOffsets):
         super().on_unloaded(shard)
 
     def on_member_alive(self, shard: GroupPartition, group: AnyGroup, member_id: str) -> None:
-        """In a classic group, a commit renews the session."""
+        """Renew the session of a classic group's member, which has just committed."""
         if isinstance(group, Group) and member_id in group.members:
             self.membership.begin_session(shard, group, group.members[member_id])

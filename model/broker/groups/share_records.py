@@ -17,7 +17,11 @@ class ShareGroupKey:
 
 
 class ShareMember(NamedTuple):
-    """target: what the assignor has given it. assignment: what it has been told, in its epoch."""
+    """A member of a share group.
+
+    target: the partitions that the assignor has given it.
+    assignment: the partitions that it has been told to read, as of its `epoch`.
+    """
 
     topics: tuple[str, ...] = ()
     client_id: str = ""
@@ -29,7 +33,7 @@ class ShareMember(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ShareGroup:
-    """The value of the record. All replicas share it, so a change makes a copy.
+    """A share group, as the value of its record. All replicas share the object, so a change makes a copy.
 
     initialized: the partitions that have a state at their share coordinators.
     assignable: those of them that exist and have a subscriber, as of `epoch`.
@@ -45,7 +49,7 @@ class ShareGroup:
 
     @property
     def state(self) -> str:
-        """Nothing waits for a revocation, so a share group never rebalances."""
+        """Stable or Empty. Nothing waits for a revocation, so a share group never rebalances."""
         return "Stable" if self.members else "Empty"
 
     def __str__(self) -> str:

@@ -10,10 +10,10 @@ from fencepost.model.protocol.consumer_group import TopicIdPartition
 def assign(
     members: Mapping[str, ShareMember], partitions: Sequence[TopicIdPartition], names: Mapping[str, str]
 ) -> dict[str, tuple[TopicIdPartition, ...]]:
-    """Return each member's target. names: those of the topics, by id.
+    """Return each member's target assignment. names: topic id -> topic name.
 
-    Among the partitions with the same subscribers, each gets subscribers divided by partitions, rounded up. Balance
-    comes first, and then the present targets.
+    If P partitions have the same S subscribers, each partition goes to S / P members, rounded up. The members with the
+    fewest partitions are preferred, and among them those that already have this one.
     """
     by_subscribers: dict[tuple[str, ...], list[TopicIdPartition]] = {}
     for partition in partitions:

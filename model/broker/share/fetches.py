@@ -31,7 +31,10 @@ from fencepost.model.protocol.share_group import (
 
 @dataclass(slots=True, eq=False)
 class _Exchange:
-    """A request in progress. parts: how many of its acknowledged partitions and its fetch have not ended."""
+    """A ShareFetch or ShareAcknowledge in progress.
+
+    parts: how many results the response still waits for: one for each acknowledged partition, and one for the fetch.
+    """
 
     request: ShareAcknowledgeRequest
     reply: Reply
@@ -62,7 +65,7 @@ class ShareFetches:
         self._is_waking = False
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        """A new epoch of the same leader keeps the locks, and writes go on in the epoch of the loading."""
+        """Do nothing: a re-elected leader keeps its locks, and writes with the epoch in which it loaded the state."""
 
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
         self.sessions.on_resign(topic, partition)

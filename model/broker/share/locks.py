@@ -2,6 +2,9 @@
 
 An acknowledgement takes effect after its write. Meanwhile the record is frozen. If the write fails, the member still
 holds it. A lock that expires, or whose session ends, is given up at once, and written afterwards.
+
+A *loading* is the leader's in-memory copy of a share-partition, from one read of its state until it is dropped. A
+*portion* is a range of offsets that were first acquired or loaded together, and are redelivered together.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -38,7 +41,12 @@ OnOutcome = Callable[[str | None], None]
 
 @dataclass(slots=True)
 class InFlight:
-    """One offset. portion: the offsets with which it was first acquired or loaded, and is delivered again."""
+    """The delivery state of one offset.
+
+    portion: the offsets with which it is delivered.
+    holder, until_us: the member that has its lock, and when the lock expires.
+    is_frozen: its acknowledgement is being written.
+    """
 
     portion: range
     is_finished: bool = False
@@ -53,9 +61,10 @@ class InFlight:
 
 
 class RecordLocks:
-    """One loading of a share-partition at its leader. on_change: records may have become available.
+    """The in-flight records of one share-partition at its leader, and their locks.
 
-    failure: why it has been dropped. The next fetch then loads the state again.
+    on_change: called when records may have become available.
+    failure: why this state has been dropped. The next fetch then loads it again.
     """
 
     def __init__(
@@ -154,7 +163,7 @@ class RecordLocks:
         self._release([one for one in offsets if one in self.records and self.has_expired(self.records[one])], "expiry")
 
     def has_expired(self, record: InFlight) -> bool:
-        """A renewal, or the next holder, has a later timer of its own."""
+        """Return whether the record's lock has expired. A renewal or a new holder has moved the deadline."""
         return record.holder is not None and record.until_us <= self._node.now_us
 
     def release_all(self, member: str) -> None:

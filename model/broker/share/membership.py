@@ -93,7 +93,10 @@ class ShareMembership:
 
     @fencing_check
     def is_fenced_member(self, member: ShareMember, epoch: int) -> bool:
-        """The previous epoch is accepted, because the response with the current one may have been lost."""
+        """Return whether a heartbeat's member epoch must be refused.
+
+        The previous epoch is accepted, because the response with the current one may have been lost.
+        """
         return epoch not in (FIRST_EPOCH, FINAL_EPOCH, member.epoch, member.previous_epoch)
 
     # --- assignments --------------------------------------------------------------------------------------------------
@@ -132,7 +135,10 @@ class ShareMembership:
         return group if member == old else replace(group, members={**group.members, member_id: member})
 
     def subscribed_partitions(self, member: ShareMember) -> tuple[TopicIdPartition, ...]:
-        """An unsubscribed topic is taken away at once, although the next target may have to wait."""
+        """Return the member's assigned partitions of the topics that it still subscribes to.
+
+        An unsubscribed topic is taken away at once, although the next target may have to wait.
+        """
         return tuple(one for one in member.assignment if self._image.topic_names.get(one[0]) in member.topics)
 
     # --- new partitions -----------------------------------------------------------------------------------------------
@@ -168,7 +174,7 @@ class ShareMembership:
         return 0 if is_added else UNSET
 
     def _on_initialized(self, shard: GroupPartition, name: str, responses: Responses) -> None:
-        """After a failure, the next heartbeat tries again."""
+        """Store that the partitions have a state at their share coordinators. After an error, a heartbeat retries."""
         self._busy.remove(name)
         group = self._current(shard, name)
         if group is not None and not any(response.error for response in responses.values()):

@@ -2,6 +2,9 @@
 
 Acquisition is not written, so a new loading has no locks, and has lost the delivery counts of the records that were
 held. As in Kafka, a start offset that comes from share.auto.offset.reset is stored only with the first write.
+
+A *loading* is the leader's in-memory copy of a share-partition, from one read of its state until it is dropped. A
+*portion* is a range of offsets that were first acquired or loaded together, and are redelivered together.
 """
 
 from collections.abc import Callable, Sequence
@@ -34,7 +37,7 @@ ListOffsets = Callable[[ListOffsetsRequest], ListOffsetsResponse]
 
 
 class SharePartition(RecordLocks):
-    """One loading of a share-partition."""
+    """A share-partition in its leader's memory. It adds the load and the acquisition to `RecordLocks`."""
 
     #: The end of the log at the last fetch that found nothing, unless a record has been acquired since.
     _drained_at = -1
@@ -112,7 +115,10 @@ class SharePartition(RecordLocks):
     def _choose(
         self, offsets: range, batches: Sequence[RecordBatch], request: ShareFetchRequest, max_records: int
     ) -> list[int]:
-        """Take whole portions until there are enough records. One that has failed often comes alone, and in parts."""
+        """Return the offsets to acquire: those available in one portion after another, until there are enough.
+
+        A portion with a record that has often been redelivered gets a fetch of its own, which `_throttled` limits.
+        """
         chosen: list[int] = []
         offset = offsets.start
         while offset < offsets.stop and (wanted := max_records - len(chosen)) > 0:
@@ -133,7 +139,7 @@ class SharePartition(RecordLocks):
         return chosen
 
     def _add_portion(self, offsets: range, size: int, batches: Sequence[RecordBatch]) -> None:
-        """Put new offsets in flight, up to the end of a batch or the next that is known."""
+        """Start to track a new portion of about `size` offsets. It ends with a batch, or before a tracked offset."""
         first = offsets.start
         stop = min(
             offsets.stop, next((one.end_offset for one in batches if one.end_offset >= first + size), offsets.stop)
@@ -146,7 +152,10 @@ class SharePartition(RecordLocks):
         return max(2, -(-self.config.group_share_delivery_limit // 2))
 
     def _throttled(self, available: list[int], size: int) -> list[int]:
-        """Halve the portion for each further delivery, and give a record its last attempt alone."""
+        """Return the offsets to deliver of a portion that keeps failing, so that a poison pill gets isolated.
+
+        Each further delivery halves their number. A record gets its last attempt alone.
+        """
         counts = [self.records[offset].deliveries for offset in available]
         place, count = next(one for one in enumerate(counts) if one[1] >= self._suspect_deliveries)
         most = max(1, size >> count - self._suspect_deliveries + 1)

@@ -25,7 +25,10 @@ def state_partition(image: MetadataImage, key: ShareKey) -> int:
 
 
 class Persister:
-    """It finds each coordinator in the broker's own image. create_topic: requests __share_group_state."""
+    """A broker's client of the share coordinators, which it finds in the broker's own metadata image.
+
+    create_topic: requests the creation of __share_group_state.
+    """
 
     def __init__(self, node: Node, config: KafkaConfig, image: MetadataImage, create_topic: Callable[[], None]) -> None:
         self._node = node

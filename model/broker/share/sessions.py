@@ -30,7 +30,7 @@ from fencepost.model.protocol.share_group import (
 
 @dataclass(slots=True, eq=False)
 class ShareSession:
-    """epoch: that of the next request."""
+    """One member's share session at this broker. `epoch` is the session epoch that its next request must have."""
 
     connection: Connection
     epoch: int = FIRST_EPOCH
@@ -38,7 +38,10 @@ class ShareSession:
 
 
 class ShareSessions:
-    """on_change: called when records may have become available, or a share-partition has been loaded or dropped."""
+    """The share sessions of one broker, and the share-partitions that it has loaded.
+
+    on_change: called when records may have become available, or a share-partition has been loaded or dropped.
+    """
 
     def __init__(
         self,

@@ -176,7 +176,7 @@ class ShareStateLog:
         self._later(self._config.share_prune_interval_us, self._prune, shard, shard.end_offset)
 
     def _delete_before(self, shard: StateShard, offset: int, error: str | None) -> None:
-        """The snapshots that replace the deleted records must be committed first."""
+        """Prune the log below the offset, unless the snapshots that replace those records have failed to commit."""
         if error is None:
             self._log.prune(SHARE_TOPIC, shard.index, shard.epoch, offset)
 

@@ -16,7 +16,7 @@ class ShareSnapshot:
 
 
 class ShareUpdate(NamedTuple):
-    """It has only the ranges that have changed, and no state epoch."""
+    """The record of a change to a share-partition. It has only the changed ranges, and no state epoch."""
 
     leader_epoch: int
     start_offset: int

@@ -54,7 +54,10 @@ class RemoteExpiry:
         self.is_busy = False
 
     def _skip_gap(self, leader_epoch: int) -> None:
-        """An earlier leader has deleted segments before this replica learned of its log start (findLogStartOffset)."""
+        """Raise the log start offset past a gap in the remote segments (findLogStartOffset).
+
+        Such a gap is left if an earlier leader deleted segments before this replica learned of the new log start.
+        """
         partition = self._remote.partition
         if self._remote.is_leading and partition.leader_epoch == leader_epoch:
             partition.delete_before(min(self._remote.readable_start(), partition.high_watermark), "remote")

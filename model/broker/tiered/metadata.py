@@ -134,7 +134,10 @@ class MetadataPartition:
     # --- writing ------------------------------------------------------------------------------------------------------
 
     def write(self, record: SegmentUpdate | str, then: Callable[[], None]) -> None:
-        """Append a record, and call `then` once it is read back. A unique text only brings the view up to date."""
+        """Append a record, and call `then` once this broker has read it back.
+
+        A unique string in place of an update is a barrier: when it is read back, all earlier updates have been read.
+        """
         write = _Write(record, then)
         self._writes.append(write)
         self._send(write)
@@ -152,7 +155,10 @@ class MetadataPartition:
         self._node.request(state.leader, "remote metadata", request, timeout_us, self._on_produced, write)
 
     def _on_produced(self, response: ProduceResponse | None, write: _Write) -> None:
-        """Even an acknowledged record is sent again if it is never read, because its log may have lost it."""
+        """Schedule a resend of the write, in case it is not read back.
+
+        Even an acknowledged record is sent again if it is never read, because its log may have lost it.
+        """
         is_acknowledged = response is not None and response.error is None
         delay_us = self._config.request_timeout_us if is_acknowledged else self._config.replica_fetch_backoff_us
         self._node.schedule(delay_us, self._send, write)

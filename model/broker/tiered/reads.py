@@ -84,7 +84,10 @@ class RemoteReads:
     def _aborted(
         self, segment: RemoteSegment, data: SegmentData, from_offset: int, bound: int
     ) -> tuple[tuple[int, int], ...]:
-        """The replica's own index stands for those of the later segments."""
+        """Return (producer id, first offset) of the aborted transactions between `from_offset` and `bound`.
+
+        For markers after this segment, the replica's own index stands in for the indexes of later remote segments.
+        """
         end_offset = self._remote.valid_end(segment)
         within = [
             (producer_id, first_offset)

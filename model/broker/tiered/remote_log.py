@@ -18,7 +18,10 @@ from fencepost.model.protocol.tiered_storage import DeleteSegmentRequest, Remote
 
 
 def shared_end(segment: RemoteSegment, epochs: Sequence[tuple[int, int]], log_end_offset: int) -> int:
-    """Return the offset up to which a segment has the records of a log with these epochs, or else its start."""
+    """Return the offset up to which a remote segment agrees with a log that has this leader epoch cache.
+
+    It is the segment's start offset if they have no record in common.
+    """
     ends = dict(_epoch_ends(epochs, log_end_offset))
     shared = [min(end, ends.get(epoch, 0)) for epoch, end in _epoch_ends(segment.epochs, segment.end_offset)]
     return max(segment.start_offset, *shared)

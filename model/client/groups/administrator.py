@@ -111,7 +111,7 @@ class GroupAdministrator:
 
 
 def _description(response: DescribeGroupResponse) -> dict[str, Any]:
-    """A consumer group names a topic by its id, which is "name@number"."""
+    """Return the members' partitions and the static members, for the history. Topic ids become names."""
     members: list[DescribedMember | DescribedConsumer] = [*response.members, *response.consumers]
     return {
         "members": {

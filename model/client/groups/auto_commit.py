@@ -88,7 +88,10 @@ class AutoCommit:
         process: int,
         commit: _Commit,
     ) -> None:
-        """A stale member epoch is retried if the member has got a newer one meanwhile."""
+        """Record the outcome of a commit, and retry it or report it.
+
+        A stale member epoch is retried if the member has got a newer one meanwhile.
+        """
         error, member = errors.DISCONNECTED if response is None else response.error, self._member
         if response is None or error is not None:
             self._client.background.complete(process, outcome(COMMIT, error, False), {}, error)

@@ -33,7 +33,11 @@ _FENCED = (errors.FENCED_MEMBER_EPOCH, errors.UNKNOWN_MEMBER_ID)
 
 
 class HeartbeatMember(ListeningMember):
-    """epoch: the member epoch of its next request. target: the assignment of the last response that had one."""
+    """One consumer's membership in a group of the consumer protocol.
+
+    epoch: the member epoch of its next request.
+    target: the assignment of the last response that had one.
+    """
 
     def __init__(
         self,
@@ -61,7 +65,7 @@ class HeartbeatMember(ListeningMember):
         self._interval_us = client.config.heartbeat_interval_us
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
-        """Only the response to a heartbeat changes the membership."""
+        """Update the cached coordinator from an error. Only the response to a heartbeat changes the membership."""
         self._client.coordinators.note_answer(self.group, coordinator, error)
 
     def _on_new_topics(self) -> None:
@@ -239,7 +243,10 @@ class HeartbeatMember(ListeningMember):
         self._is_active = self._is_target_new = False
 
     def _end_membership(self) -> ConsumerGroupHeartbeatRequest | None:
-        """The leave does not wait for a heartbeat in flight, whose response is then ignored."""
+        """Forget the membership, and return the heartbeat that leaves the group, or None if none is needed.
+
+        The leave does not wait for a heartbeat in flight, whose response is then ignored.
+        """
         was_active, self._in_flight = self._is_active, None
         self._reset()
         self._sequence += 1

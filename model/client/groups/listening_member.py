@@ -176,12 +176,15 @@ class ListeningMember(GroupMember):
         self._leave_group()
 
     def follow(self, predecessor: "ListeningMember") -> None:
-        """Join only after the application's last consumer has closed."""
+        """Hold back this member's join until `predecessor`, the application's previous consumer, has closed."""
         if predecessor._state != "closed":
             self._is_held_back, predecessor._successor = True, self
 
     def close(self, leave: bool) -> None:
-        """A clean close waits for one automatic commit, and then for one attempt to leave."""
+        """Close the consumer: cleanly if `leave`, else as in a crash.
+
+        A clean close waits for one automatic commit, and then for one attempt to leave.
+        """
         if self.is_closed:
             return
         self._stop()

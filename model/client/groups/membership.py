@@ -19,10 +19,12 @@ RANGE, ROUND_ROBIN, STICKY, COOPERATIVE_STICKY = CLIENT_ASSIGNORS
 
 
 class MemberSettings(NamedTuple):
-    """assignors: the classic member's own, best first; or at most one of the coordinator's.
+    """The settings that decide how a consumer rebalances and commits.
 
-    has_listener: it revokes its partitions before it gives them up, and records that. A classic consumer without any
-    of these settings has no such step: it keeps its assignment until it gets the next.
+    assignors: in the classic protocol, the member's assignors, preferred first. In the consumer protocol, at most one
+    server-side assignor.
+    has_listener: it revokes its partitions before it gives them up, and records that. A classic consumer without any of
+    these settings has no such step: it keeps its assignment until it gets the next.
     """
 
     protocol: str = CLASSIC

@@ -61,7 +61,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
             self._client.schedule(0, self._advance)
 
     def note_commit_answer(self, coordinator: int, error: str | None, generation: int) -> None:
-        """An error for another generation says nothing about this one."""
+        """Handle the error of an automatic commit. One for another generation does not affect the membership."""
         if generation == self.generation and not self._joining:
             self.note_answer(coordinator, error)
         else:
@@ -72,7 +72,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         return True
 
     def offsets_to_commit(self) -> dict[TopicPartition, int]:
-        """There is no generation to commit with while the member joins, and until it has taken its new partitions."""
+        """Return the positions to commit: none from the start of a join until the new partitions are taken."""
         return {} if self._joining or self._synced is not None else super().offsets_to_commit()
 
     def _on_new_topics(self) -> None:
@@ -101,7 +101,10 @@ class RebalancingMember(ListeningMember, ClassicMember):
             self._join()
 
     def _complete_rebalance(self, synced: tuple[TopicPartition, ...]) -> None:
-        """A member joins again if it has revoked something, or was assigned a topic that it no longer wants."""
+        """Apply the assignment from SyncGroup: revoke the partitions that it lacks, and take the new ones.
+
+        A member joins again if it has revoked something, or was assigned a topic that it no longer wants.
+        """
         wanted = [partition for partition in synced if partition[0] in self.topics]
         revoked = [partition for partition in self.assignment if partition not in wanted]
         self._synced, self._is_prepared, self._last = None, False, OwnedPartitions(synced, self.generation)
@@ -112,7 +115,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
             self.joined = False
 
     def _join(self) -> None:
-        """A topic need not exist."""
+        """Find the coordinator and send JoinGroup, even if a subscribed topic does not exist."""
         self._client.coordinators.find(self.group, self._waiting_operation(), self._send_join, self._attempt)
 
     def _join_request(self) -> JoinGroupRequest:
@@ -147,7 +150,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         self._advance()
 
     def _on_rebalance_begun(self) -> bool:
-        """`note_answer` has arranged the join. Heartbeats go on until then."""
+        """Return False, so that heartbeats go on. `note_answer` has already arranged the join."""
         return False
 
     def _on_stopped_polling(self) -> None:
@@ -155,7 +158,10 @@ class RebalancingMember(ListeningMember, ClassicMember):
         self._leave_group()
 
     def _end_membership(self) -> LeaveGroupRequest | None:
-        """A static member sends no request, because it may return before its session expires."""
+        """Forget the membership, and return the LeaveGroup to send, or None.
+
+        A static member sends no request, because it may return before its session expires.
+        """
         member_id, self.member_id, self._synced = self.member_id, "", None
         self._joining = self._is_prepared = False
         self._attempt += 1
@@ -166,7 +172,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
     # --- leading --------------------------------------------------------------------------------------------------
 
     def _sync(self, response: JoinGroupResponse, coordinator: int, operation: Operation | None, attempt: int) -> None:
-        """The leader first refreshes its metadata if that lacks a topic."""
+        """Send SyncGroup. The group leader first refreshes its metadata if that lacks a subscribed topic."""
         self._assigned_counts = self._counts_of([topic for _, topics in response.members for topic in topics])
         if None in self._assigned_counts.values():
             self._client.ask_metadata(super()._sync, response, coordinator, operation, attempt)
@@ -177,7 +183,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         return {topic: self._client.metadata.partitions_of(topic) for topic in sorted(topics)}
 
     def _assign(self, response: JoinGroupResponse) -> Assignments:
-        """Static members come first, by instance id."""
+        """Compute the assignment as the group leader. Static members come first, by instance id."""
         self._assigned_counts = self._counts_of(list(self._assigned_counts))
         order = sorted(response.member_metadata, key=lambda one: (one[1] is None, one[1] or one[0]))
         topics = dict(response.members)
@@ -199,4 +205,4 @@ class RebalancingMember(ListeningMember, ClassicMember):
         super()._heartbeat()
 
     def _on_metadata(self) -> None:
-        """The next heartbeat compares it."""
+        """Do nothing: the next heartbeat compares the new metadata with the assigned partitions."""

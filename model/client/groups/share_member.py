@@ -14,7 +14,7 @@ _REJOIN = (errors.FENCED_MEMBER_EPOCH, errors.UNKNOWN_MEMBER_ID, errors.GROUP_ID
 
 
 class ShareGroupMember:
-    """It joins at once. error: that of its last heartbeat."""
+    """A member of a share group, which joins when it is created. `error` is that of its last heartbeat."""
 
     def __init__(self, client: ClientProcess, group: str, topics: tuple[str, ...]) -> None:
         client.consumers_made += 1

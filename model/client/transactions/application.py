@@ -343,7 +343,11 @@ class TransactionalApplication:
         self._complete(transaction, failure.error, closes=True)
 
     def _complete(self, transaction: _Transaction, error: str | None, closes: bool) -> None:
-        """error: None if it has committed. closes: the producer is closed, and a worker starts again."""
+        """Record the outcome of a `txn`: `ok`, `fail`, or `info` if a commit was sent and not confirmed.
+
+        error: None if it has committed.
+        closes: also close the producer, so that the next `txn` needs a new one.
+        """
         operation, producer, did = transaction.operation, transaction.producer, transaction.did
         self._open = None
         type_ = OK if error is None else INFO if producer.commit_sent and did["end"] is not None else FAIL

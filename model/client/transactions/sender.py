@@ -161,7 +161,10 @@ class Sender:
             self._end(batch, error, -1)
 
     def _can_retry(self, batch: Batch, error: str) -> bool:
-        """A sequence that is out of order is retriable if an earlier batch has not been acknowledged."""
+        """Return whether a batch may be resent after this error.
+
+        A sequence that is out of order is retriable if an earlier batch has not been acknowledged.
+        """
         if batch.attempts > self._client.producer_config.retries or batch.partition in self.gaps:
             return False
         if error == errors.OUT_OF_ORDER_SEQUENCE_NUMBER:

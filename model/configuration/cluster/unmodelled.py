@@ -25,7 +25,12 @@ class Reach(Enum):
 
 
 class Unmodelled(NamedTuple):
-    """effect: what it does in Kafka. off: the values, in lower case, with which it does nothing."""
+    """A setting that the model lacks.
+
+    effect: what it does in Kafka.
+    reach: which results it makes unreliable.
+    off: the values, in lower case, with which it does nothing.
+    """
 
     effect: str
     reach: Reach

@@ -1,6 +1,9 @@
 """The steps of general episodes. They know leaders, followers, messages, fsyncs and timeouts, and no particular bug.
 
 A step that is not the first of its episode waits for an event after the fault before it, so faults form causal chains.
+
+A *step* is a function from a `Context` to one fault or a few. It aims at the context's *group*: the nodes that run one
+protocol, such as the quorum or a partition's replicas. "Leader" and "follower" mean those of that group.
 """
 
 from fencepost.nemesis.generators.steps.changes import change_again, interrupt, miss, request

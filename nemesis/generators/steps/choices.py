@@ -1,4 +1,7 @@
-"""The random choices that all steps share: how long a fault lasts, when it begins, whom it hits, and its kind."""
+"""The random choices that all steps share: how long a fault lasts, when it begins, whom it hits, and its kind.
+
+Steps choose a kind by its *effect*, such as `CRASH` or `SILENCE`, so they work with whichever kinds a run enables.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -33,12 +36,12 @@ MILLISECOND_US = 1_000
 
 
 def brief_us(context: Context) -> int:
-    """Return a time in which no timeout expires."""
+    """Return a random duration of at most half the time after which the group replaces a silent leader."""
     return log_uniform(context.rng, MILLISECOND_US, context.timeout_us // 2)
 
 
 def outlasting_us(context: Context) -> int:
-    """Return a time in which one of the group's timeouts expires."""
+    """Return a random duration of one to three times one of the group's timeouts."""
     timeout_us: int = context.rng.choice(context.group.timeouts_us)
     return context.rng.between(timeout_us, timeout_us * 3)
 
@@ -59,7 +62,7 @@ def any_us(context: Context) -> int:
 
 
 def at(context: Context, point: str, count: int = 1, on: Target | None = None, delay_us: int = 0) -> Trigger:
-    """Return a trigger that counts from the episode's last fault."""
+    """Return a trigger for the `count`-th time that the point is reached after the episode's last fault has begun."""
     after = context.earlier[-1].name if context.earlier else None
     return Trigger(point, count, context.at_us, delay_us, after=after, on=on)
 

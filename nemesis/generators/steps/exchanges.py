@@ -1,6 +1,7 @@
-"""Steps that hit the gap between two messages of an exchange. They name no message: the run shows which there are.
+"""Steps that interrupt an *exchange*: a series of messages, such as those with which a restarted broker rejoins.
 
-`sent:new` counts each kind of message once. So every step of a node's recovery is about as likely as its heartbeat.
+They name no type of message, but wait for the n-th occurrence of the point `sent:new`. That point counts each kind of
+message only once (see `schedule.triggers`), so a rare message of a recovery is hit about as often as a heartbeat.
 """
 
 from collections.abc import Sequence
@@ -65,7 +66,10 @@ def with_broken_returns(rng: RandomSource, faults: Sequence[Fault]) -> list[Faul
 
 
 def _resets(rng: RandomSource, trigger: Trigger) -> list[Fault]:
-    """A broken exchange begins again and gets further, so one recovery can be broken at several of its steps."""
+    """Return faults that reset the connection at about a quarter of the first kinds of message that `trigger` counts.
+
+    A broken exchange begins again and gets further, so one recovery can be broken at several of its steps.
+    """
     return [
         Fault(ResetAtMessage.name, at_point=replace(trigger, count=count), target=dict(HERE))
         for count in range(1, _FIRST_KINDS + 1)
@@ -74,7 +78,7 @@ def _resets(rng: RandomSource, trigger: Trigger) -> list[Fault]:
 
 
 def _mark(context: Context) -> Fault:
-    """Return a tiny pause. It only names the node, and the moment from which its messages count."""
+    """Return a tiny pause that serves as a bookmark: later triggers count its node's messages from then on."""
     rng = context.rng
     victims = victims_of(context)
     pause = Fault("pause", _MARK_US, name=context.next_name)

@@ -27,31 +27,37 @@ _Interruption = Callable[[Context, Trigger], list[Fault]]
 
 
 def _crash(context: Context, trigger: Trigger) -> list[Fault]:
-    """The node forgets the operation. It or its successor must finish it from the log."""
+    """Crash the node, so that it or its successor must finish the operation from the log."""
     duration_us = context.rng.choice((brief_us, outlasting_us))(context)
     return [fault_of(context, kind_with(context, (CRASH,)), trigger, HERE, duration_us)]
 
 
 def _silence(context: Context, trigger: Trigger) -> list[Fault]:
-    """The node is replaced, and goes on with the operation when it returns."""
+    """Make the node unreachable past a timeout. It is replaced, and goes on with the operation when it returns."""
     return [fault_of(context, kind_with(context, (SILENCE,)), trigger, HERE, outlasting_us(context))]
 
 
 def _fail_appends(context: Context, trigger: Trigger) -> list[Fault]:
-    """The node's appends time out, but stay in its log. If that lasts until the ISR shrinks, they are refused."""
+    """Cut the node off from the brokers.
+
+    The node's appends time out, but stay in its log. If that lasts until the ISR shrinks, they are refused.
+    """
     rng, timing = context.rng, context.timing
     duration_us = rng.choice((context.timeout_us, timing.replica_lag_us)) * rng.between(60, 200) // 100
     return [Fault("cut-roles", duration_us, None, trigger, dict(HERE), others="brokers", name=context.next_name)]
 
 
 def _pause(context: Context, trigger: Trigger) -> list[Fault]:
-    """The node keeps its role. What has become due meanwhile, such as compaction or expiry, runs inside the step."""
+    """Pause the node for less than its timeout.
+
+    The node keeps its role. What has become due meanwhile, such as compaction or expiry, runs inside the step.
+    """
     duration_us = context.rng.between(context.timeout_us // 8, context.timeout_us * 3 // 4)
     return [Fault("pause", duration_us, None, trigger, dict(HERE), name=context.next_name)]
 
 
 def _disconnect(context: Context, trigger: Trigger) -> list[Fault]:
-    """The messages in flight are lost, so requests that have had their effect are sent again."""
+    """Reset the node's connections, so that requests that have already taken effect are sent again."""
     others = context.group.peers if _is_on_server(trigger) else "brokers"
     return [Fault("reset", 0, None, trigger, dict(HERE), others=others, name=context.next_name)]
 

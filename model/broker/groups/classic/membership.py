@@ -59,7 +59,10 @@ class GroupMembership(GroupRebalance):
         return None if member_id in group.members else errors.UNKNOWN_MEMBER_ID
 
     def _refusal(self, group: Group, request: str, member_id: str, instance_id: str | None, reply: Reply) -> str | None:
-        """Return `member_error`. If a bug lets an unknown member pass, the handler fails, as in Kafka."""
+        """Return the error for a request whose sender is not a current member, or None.
+
+        If a known bug lets an unknown member pass, it is UNKNOWN_SERVER_ERROR, because Kafka's handler would throw.
+        """
         error = self.member_error(group, member_id, instance_id)
         if instance_id is not None:
             observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)

@@ -1,4 +1,4 @@
-"""Completes the coordinator of consumer groups: members that use the classic protocol, and the checks of offsets.
+"""Serves the classic-protocol members of a consumer group (KIP-848), and validates offset commits and fetches.
 
 For a classic member, JoinGroup does the work of a heartbeat and returns the member epoch as the generation. SyncGroup
 returns the assigned partitions. Heartbeat asks the member to rejoin when there is something to reconcile. It must then

@@ -126,7 +126,10 @@ class ConsumerMembership(ConsumerGroupStore):
         return max(names, key=votes.__getitem__)
 
     def _compute_target(self, change: GroupChange) -> None:
-        """Static members come first, by instance id, so that a restart does not move their ranges."""
+        """Compute the target assignment, and add its records to the change.
+
+        Static members come first, by instance id, so that a restart does not move their ranges.
+        """
         group, members = change.group, change.group.members
         order = sorted(members, key=lambda one: (members[one].instance_id is None, members[one].instance_id or one))
         ids = {topic.name: topic.topic_id for topic in group.metadata.topics}
@@ -210,7 +213,10 @@ class ConsumerMembership(ConsumerGroupStore):
         return write
 
     def drop(self, shard: GroupPartition, group: ConsumerGroup, why: str, facts: dict[str, Any] | None = None) -> None:
-        """Forget a group whose tombstones were appended. facts: those of the classic group that replaces it."""
+        """Forget a group whose tombstones were appended.
+
+        facts: for the history, the state of the classic group that replaces it, if one does.
+        """
         for session in group.sessions.values():
             session.end()
         del shard.consumer_groups[group.group_id]
