@@ -18,10 +18,10 @@ CLAIM_EVENTS = (ev.ControllerClaimed, ev.ControllerRenounced)
 class Node(NamedTuple):
     """The state of a node's process, and its roles, at one event.
 
-    start, stop: the latest of each. The other fields are about its current process.
+    start, stop: the node's latest start and stop events. The other fields are about its current process.
     quorum: its state in the metadata quorum or in ZooKeeper's ensemble.
-    claim: set while it acts as the controller.
-    controller_epoch: the one that it has claimed, or knows from a ZooKeeper-mode controller.
+    claim: the event in which the node became the active controller; None while it does not act as one.
+    controller_epoch: the epoch in which it became the controller, or which a ZooKeeper-mode controller has sent it.
     """
 
     start: ev.NodeStarted | None = None
@@ -66,11 +66,14 @@ class Node(NamedTuple):
 
 
 class Controller(NamedTuple):
-    """The cluster's controller: the node of the newest claim, or None once that has resigned or stopped.
+    """Which node is the cluster's active controller at one event.
 
-    In a migration the quorum is in charge from its first write to ZooKeeper until the operator deletes /controller.
-    waiting_voters: the quorum's controllers, until that write.
-    waiting: the claim of the active one among them.
+    In a migration, ZooKeeper mode and the KRaft quorum each elect a controller. The quorum's counts only from its first
+    write to ZooKeeper, and until the operator deletes /controller in a rollback.
+
+    node: the node that became the controller in the highest epoch; None once it has resigned or stopped.
+    waiting_voters: in a migration, the KRaft controllers, until the quorum takes over.
+    waiting: the event in which one of them became active. That node becomes `node` at the takeover.
     """
 
     on_zookeeper: bool
@@ -100,7 +103,7 @@ class Replica(NamedTuple):
     """A broker's role for one partition.
 
     role: `LEADER`, `FOLLOWER`, or "" if it does not serve the partition.
-    start, epoch: those of its last role.
+    start, epoch: the event in which the broker last became leader or follower, and the leader epoch of that event.
     isr: the committed ISR as a leader knows it.
     is_coordinator: it has loaded the partition's groups.
     """
@@ -163,7 +166,8 @@ class ConsumerInstance(NamedTuple):
     """One consumer object.
 
     owned: partition -> the event in which it was assigned.
-    rebalanced, state: its last such events. Real clients record only the first.
+    rebalanced, state: the consumer's last `consumer-rebalanced` and `consumer-state` events. Real clients record no
+        `consumer-state`.
     """
 
     name: str

@@ -1,9 +1,10 @@
-"""The options that messages name. A test has an argument where the command line has a flag.
+"""Names an option in a message as its reader would type it: as a command-line flag, or as an argument in a test.
 
     f"give a longer {flags.RECOVER_WITHIN}"
 
-This gives `--recover-within`, or `recover_within=` inside `spelled_for(Interface.TEST)`. A sentence that is made before
-its reader is known, such as on import or in the cluster's thread, is joined with `+`. That keeps all its spellings.
+This gives `--recover-within`, or `recover_within=` inside `spelled_for(Interface.TEST)`. An f-string chooses between
+the two at once. Some messages are built before it is known who will read them, for example on import or in the
+cluster's thread. Build those with `+`: the result is again a `Phrase`, so the choice is left until it is formatted.
 """
 
 from collections.abc import Iterator
@@ -28,7 +29,7 @@ _interface = ContextVar("interface", default=Interface.COMMAND_LINE)
 
 @contextmanager
 def spelled_for(interface: Interface) -> Iterator[None]:
-    """In this block and this thread, format each `Phrase` for that interface."""
+    """Within this block and this thread, make each `Phrase` name options as the users of `interface` write them."""
     token = _interface.set(interface)
     try:
         yield
@@ -37,7 +38,12 @@ def spelled_for(interface: Interface) -> Iterator[None]:
 
 
 class Phrase(str):
-    """A text with a spelling for each interface. It is stored and compared as that of the command line."""
+    """A string that is worded differently for users of the command line, of pytest and of `virtual_cluster.run`.
+
+    Example: `ALLOW` is "--allow" on the command line, and "allow=" in a test. An f-string or `format` gives the wording
+    that `spelled_for` has selected. In any other use, such as a comparison or JSON, the string has the command line's
+    wording.
+    """
 
     _spellings: tuple[str, ...]
 

@@ -69,7 +69,7 @@ def _numbered(name: str, count: int) -> tuple[str, ...]:
 class LeaderStart(LogPosition, f="leader-start"):
     """A broker became leader.
 
-    min_isr is the effective value.
+    `min_isr` is the min.insync.replicas that the leader applies to this partition.
     """
 
     isr: Sequence[int]
@@ -91,8 +91,8 @@ class FollowerStart(LogPosition, f="follower-start"):
 class ReplicaStopped(ReplicaEvent, f="replica-stopped"):
     """A broker dropped a replica.
 
-    Also written when it deletes a log that it has not hosted since its start. deleted is false if the log directory
-    failed.
+    The event is also recorded when a broker deletes a log that it has not hosted since its start. `deleted` says
+    whether the log was deleted; it is false if the log directory failed.
     """
 
     deleted: bool
@@ -102,7 +102,7 @@ class ReplicaStopped(ReplicaEvent, f="replica-stopped"):
 class LogOpened(LogPosition, f="log-opened"):
     """A broker opened a log.
 
-    After a start, or for a newly assigned replica.
+    That happens after the broker starts, and when it is assigned a new replica.
     """
 
     log_start_offset: int
@@ -111,9 +111,11 @@ class LogOpened(LogPosition, f="log-opened"):
 class LogAppend(RecordsEvent, f="log-append"):
     """A broker appended records.
 
-    records has record ids: the client's value, or a string in __consumer_offsets. All are of the given epoch. With
-    count, it has one name for that many records. producer has its id, epoch and sequence; marker has the coordinator
-    epoch. compacted_by is the leader, after a gap.
+    `records` has the id of each record: the client's value, or a text that describes a record of __consumer_offsets.
+    All were written in `leader_epoch`. If `count` is set, `records` has only the name of a real client's batch, which
+    holds that many records. `producer` is [producer id, epoch, sequence number]. For a transaction marker, `marker` is
+    [COMMIT or ABORT, coordinator epoch]. If a follower has skipped offsets that its leader had compacted away,
+    `compacted_by` is that leader.
     """
 
     role: Literal["leader", "follower"] | None = None
@@ -131,7 +133,7 @@ class LogAppend(RecordsEvent, f="log-append"):
 class LogCompacted(ReplicaEvent, f="log-compacted"):
     """A replica compacted its log.
 
-    removed has offsets.
+    `removed` lists the offsets of the records that compaction removed.
     """
 
     end_offset: int
@@ -141,9 +143,10 @@ class LogCompacted(ReplicaEvent, f="log-compacted"):
 class LogStart(LogPosition, f="log-start"):
     """A replica raised its log start offset.
 
-    why is `time` or `size` for its own retention, `request` for DeleteRecords, `leader` if it follows its leader, and
-    `fault` for the fault `retention`. age_us is that of the newest deleted batch, by its wall clock. kept_bytes is the
-    size of the rest, in both tiers. With `remote`, a leader has found no remote segment below that offset.
+    `why` is `time` or `size` for the replica's own retention, `request` for DeleteRecords, `leader` if it adopts its
+    leader's log start offset, and `fault` for the fault `retention`. It is `remote` if a leader has found no remote
+    segment below the new offset. `age_us` is the age of the newest deleted batch, by the broker's wall clock.
+    `kept_bytes` is the size of the remaining log, on disk and in the remote store.
     """
 
     why: Literal["time", "size", "request", "leader", "fault", "pruning", "remote"]
@@ -156,7 +159,8 @@ class LogStart(LogPosition, f="log-start"):
 class LogReset(ReplicaEvent, f="log-reset"):
     """A follower discarded its log, and began again at its leader's log start offset.
 
-    With segment, it took its state from that remote segment, and began again at local_start_offset.
+    If `segment` is set, the follower rebuilt its state from that remote segment, and its local log began again at
+    `local_start_offset`.
     """
 
     leader: int
@@ -179,7 +183,10 @@ class ProducersExpired(ReplicaEvent, f="producers-expired"):
 
 
 class VerificationExpired(ReplicaEvent, f="verification-expired"):
-    """A replica forgot that a producer's batch had asked for verification, age_us ago by its wall clock."""
+    """A replica forgot that it had begun to verify a producer's transaction with the coordinator.
+
+    `age_us` is the time since the producer's batch started that verification, by the broker's wall clock.
+    """
 
     producer: int
     age_us: Measured[int]
@@ -188,7 +195,7 @@ class VerificationExpired(ReplicaEvent, f="verification-expired"):
 class StableRead(ReplicaEvent, f="stable-read"):
     """A leader served read_committed.
 
-    aborted has the producer and the first offset of each transaction.
+    `aborted` has [producer id, first offset] for each aborted transaction that the response lists.
     """
 
     high_watermark: int
@@ -202,7 +209,7 @@ class StableRead(ReplicaEvent, f="stable-read"):
 class LogTruncate(LogPosition, f="log-truncate"):
     """A broker truncated a log.
 
-    high_watermark is the one before the truncation. The epoch is the current one.
+    `high_watermark` is the value before the truncation. `leader_epoch` is the replica's current epoch.
     """
 
     old_end_offset: int
@@ -212,7 +219,8 @@ class LogTruncate(LogPosition, f="log-truncate"):
 class HighWatermark(ReplicaEvent, f="high-watermark"):
     """A replica's high watermark moved.
 
-    Only leaders have isr, maximal_isr and min_isr. isr is the committed ISR.
+    Only a leader's event has `isr`, `maximal_isr` and `min_isr`. `isr` is the ISR that the controller has committed,
+    and `maximal_isr` also includes the pending changes.
     """
 
     high_watermark: int
@@ -224,7 +232,7 @@ class HighWatermark(ReplicaEvent, f="high-watermark"):
 
 
 class IsrEvent(ReplicaEvent):
-    """A leader proposed an ISR, or learned of a committed one. maximal_isr includes the pending changes."""
+    """A leader proposed an ISR, or learned of a committed one. `maximal_isr` includes the pending changes."""
 
     isr: Sequence[int]
     maximal_isr: Sequence[int]
@@ -241,14 +249,14 @@ class IsrProposed(IsrEvent, f="isr-proposed"):
 class IsrChanged(IsrEvent, f="isr-changed"):
     """A leader's ISR changed.
 
-    isr is the committed ISR.
+    `isr` is the ISR that the controller has committed.
     """
 
     why: Literal["answer", "metadata", "reverted"]
 
 
 class CheckedRequest(Observation, section=Section.BROKERS, key="partition or group"):
-    """A request whose epochs or member are not the broker's own."""
+    """A request whose epochs, or whose group member, differ from those that the broker knows."""
 
     topic_id: str | None = None
     request: str
@@ -263,9 +271,11 @@ class CheckedRequest(Observation, section=Section.BROKERS, key="partition or gro
 class RequestAccepted(CheckedRequest, f="request-accepted"):
     """A broker obeyed a request whose epochs or member are not its own.
 
-    The epochs are the request's; local_* are the broker's. changed is set if a controller's request with old epochs was
-    obeyed: [[partition or controller, before, after]], where each state is [leader, leader epoch], [controller] or
-    null. member, instance and current_member_of_instance describe a static member that was replaced.
+    `epochs` has the request's epochs, and the `local_*` fields have the broker's. If the broker obeyed a controller's
+    request with old epochs, `changed` lists the effects as [subject, state before, state after]. The subject is a
+    partition, whose state is [leader, leader epoch], or the controller, whose state is [controller]. A state may be
+    null. If the sender is a static member that was replaced, `member` and `instance` are its ids, and
+    `current_member_of_instance` is the member that replaced it.
     """
 
     changed: Sequence[tuple[str, Any, Any]] | None = None
@@ -298,7 +308,8 @@ class ProduceAnswered(RecordsEvent, f="produce-answered"):
 class Authorised(KeyedObservation, f="authorised", section=Section.BROKERS, key="type:name"):
     """A broker checked ACLs.
 
-    Not for super users. metadata_offset is the next offset of the applied image.
+    Requests of super users are not recorded. `metadata_offset` is the offset after the last metadata record that the
+    broker had applied.
     """
 
     principal: str

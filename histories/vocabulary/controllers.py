@@ -19,7 +19,7 @@ class RaftEvent(Observation, section=Section.RAFT):
 class RaftState(RaftEvent, f="raft-state"):
     """A replica changed state.
 
-    voter is false for an observer. durable has the epoch and the vote on disk.
+    `voter` is false for an observer. `durable` is [epoch, vote] as the node's disk has them.
     """
 
     state: RaftRole
@@ -41,7 +41,7 @@ class RaftVoteGranted(RaftEvent, f="raft-vote-granted"):
 class RaftAppend(RaftEvent, f="raft-append"):
     """A voter appended batches.
 
-    As leader or follower. Each entry has the base offset, epoch, digest and record count of one batch.
+    The voter may be the leader or a follower. `entries` has [base offset, epoch, hash, record count] for each batch.
     """
 
     base_offset: int
@@ -60,7 +60,7 @@ class RaftTruncate(RaftEvent, f="raft-truncate"):
 class RaftHighWatermark(RaftEvent, f="raft-high-watermark"):
     """A voter's high watermark moved.
 
-    synced_end_offset is the end of the voter's durable log.
+    `synced_end_offset` is the end of the voter's durable log.
     """
 
     high_watermark: int
@@ -71,7 +71,8 @@ class RaftHighWatermark(RaftEvent, f="raft-high-watermark"):
 class RaftFetch(RaftEvent, f="raft-fetch"):
     """The leader served a voter's fetch.
 
-    A valid fetch or a snapshot chunk. At most one event for each voter in half a fetch timeout.
+    Valid fetches and requests for a chunk of a snapshot count. For each voter, at most one event is recorded in half a
+    fetch timeout.
     """
 
     replica: int
@@ -80,7 +81,7 @@ class RaftFetch(RaftEvent, f="raft-fetch"):
 class RaftSnapshotCreated(Observation, f="raft-snapshot-created", section=Section.RAFT):
     """A snapshot was written.
 
-    digest is that of the metadata image.
+    `digest` is a hash of the metadata image in the snapshot.
     """
 
     end_offset: int
@@ -108,8 +109,9 @@ class RaftLogStart(Observation, f="raft-log-start", section=Section.RAFT):
 class RaftVoters(RaftEvent, f="raft-voters"):
     """In a dynamic quorum, a controller began to use these voters.
 
-    Written at its start and after appends and truncations. offset is that of the voters' record, or -1 if there is none
-    yet. Each voter has its id, directory and address; own has the node's current ones.
+    The event is recorded when the controller starts, and after appends and truncations. `offset` is the offset of the
+    record that lists the voters, or -1 if there is none yet. `voters` has [node id, directory id, address] for each
+    voter, and `own` has the same three values for this node as it is now.
     """
 
     voters: Sequence[tuple[int, Any, Any]]
@@ -145,7 +147,7 @@ class ControllerFatal(Observation, f="controller-fatal", section=Section.CONTROL
 class ControllerClaimed(ControllerEvent, f="controller-claimed"):
     """The controller became active.
 
-    Real clusters have no offsets.
+    Events from real clusters lack `next_offset` and `epoch_start_offset`.
     """
 
     next_offset: Measured[int] = SOME
@@ -155,7 +157,7 @@ class ControllerClaimed(ControllerEvent, f="controller-claimed"):
 class ControllerRenounced(ControllerEvent, f="controller-renounced"):
     """The controller resigned.
 
-    reverted_to is an offset.
+    `reverted_to` is the metadata offset to which it rolled its state back.
     """
 
     reverted_to: int
@@ -164,7 +166,7 @@ class ControllerRenounced(ControllerEvent, f="controller-renounced"):
 class MetadataWrite(ControllerEvent, f="metadata-write"):
     """The controller appended records.
 
-    Each record has its type and fields. Batches with only NoOp records are left out.
+    `records` has [type, fields] for each record. Batches with only NoOp records are left out.
     """
 
     base_offset: int
@@ -175,8 +177,9 @@ class MetadataWrite(ControllerEvent, f="metadata-write"):
 class MetadataApplied(Observation, f="metadata-applied", section=Section.CONTROLLER):
     """A node applied committed metadata.
 
-    Only controllers and ZooKeeper servers have records, each with its offset, type and fields. Batches without a real
-    record are left out. digest is that of the image; the epoch is the batch's.
+    `records` has [offset, type, fields] for each record, but only in the events of controllers and ZooKeeper servers.
+    Batches without a record that changes metadata are left out. `digest` is a hash of the node's metadata image after
+    the batch, and `leader_epoch` is the epoch of the batch.
     """
 
     end_offset: int
@@ -189,8 +192,8 @@ class MetadataApplied(Observation, f="metadata-applied", section=Section.CONTROL
 class AlterPartition(KeyedObservation, f="alter-partition", section=Section.CONTROLLER, key="partition"):
     """The controller answered an ISR proposal.
 
-    broker is the sender. unchanged is true if the partition already had that state. The current_* epochs are the
-    controller's before the request.
+    `broker` sent the proposal. `unchanged` is true if the partition already had the proposed state. The `current_*`
+    epochs are those that the controller had before the request; the others are the request's.
     """
 
     topic_id: str
@@ -209,8 +212,8 @@ class AlterPartition(KeyedObservation, f="alter-partition", section=Section.CONT
 class BrokerRegistration(Observation, f="broker-registration", section=Section.CONTROLLER):
     """The controller answered a registration.
 
-    previous_silent_us is the time since the previous incarnation's last contact. It is set if that incarnation was
-    replaced before its session expired.
+    If the broker's previous process (incarnation) was replaced before its session expired, `previous_silent_us` is the
+    time since the controller last heard from that process.
     """
 
     broker: int
@@ -225,7 +228,7 @@ class BrokerRegistration(Observation, f="broker-registration", section=Section.C
 class ControllerReady(ControllerEvent, f="controller-ready"):
     """ZooKeeper mode: a new controller finished its failover.
 
-    The controller has read all state and elected the missing leaders. topics and partitions are counts.
+    The controller has read all state and elected the missing leaders. `topics` and `partitions` are counts.
     """
 
     brokers: Sequence[int]
@@ -236,7 +239,7 @@ class ControllerReady(ControllerEvent, f="controller-ready"):
 class ControlRequest(ControllerEvent, f="control-request"):
     """ZooKeeper mode: the controller sent a request.
 
-    Retries are recorded too. The broker epoch is that of the intended incarnation.
+    Retries are recorded too. `broker_epoch` is the epoch of the broker process for which the request is meant.
     """
 
     request: Literal["LeaderAndIsr", "UpdateMetadata", "StopReplica"]
@@ -247,7 +250,8 @@ class ControlRequest(ControllerEvent, f="control-request"):
 class BrokerList(ControllerEvent, f="broker-list"):
     """ZooKeeper mode: the controller read the registrations.
 
-    Each broker has its id and epoch. A bounced broker is treated as failed and then started.
+    `brokers` has [id, broker epoch] for each registered broker. `bounced` lists those that have restarted since the
+    previous read. The controller treats each of these as failed and then started.
     """
 
     brokers: Sequence[tuple[int, int]]
@@ -265,8 +269,9 @@ class ControlledShutdown(ControllerEvent, f="controlled-shutdown"):
 class BrokerChanged(Observation, f="broker-changed", section=Section.CONTROLLER):
     """KRaft: a broker's state changed.
 
-    reported has the ids and metadata offsets of the brokers that must have applied awaited_offset. SHUTDOWN_NOW has
-    leads, a list of partitions. FENCED has silent_us, the time since the last heartbeat, if any.
+    `awaited_offset` is the metadata offset that some brokers had to apply before this change. `reported` has [id,
+    applied offset] for each of them. In the state SHUTDOWN_NOW, `leads` lists the partitions that the broker still
+    leads. In the state FENCED, `silent_us` is the time since its last heartbeat, if there was one.
     """
 
     broker: int
@@ -281,7 +286,7 @@ class BrokerChanged(Observation, f="broker-changed", section=Section.CONTROLLER)
 class BrokerRegistered(Observation, f="broker-registered", section=Section.CONTROLLER):
     """A broker believes it is registered in ZooKeeper.
 
-    session is the broker's own; owner is the session that holds its znode in /brokers/ids.
+    `session` is the broker's own ZooKeeper session. `owner` is the session that owns its znode in /brokers/ids.
     """
 
     incarnation_id: str

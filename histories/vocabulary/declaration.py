@@ -57,7 +57,11 @@ class Section(Enum):
 
 
 class Field(NamedTuple):
-    """A field of an event. name: as in the history. is_optional: an intact event may lack it."""
+    """A field of an event.
+
+    name: its name in the history's file.
+    is_optional: an event may lack the field without being damaged.
+    """
 
     name: str
     type: Any

@@ -4,7 +4,10 @@ from fencepost.histories.vocabulary.declaration import Declared, Section
 
 
 class DependencyStep(Declared, section=Section.APPLICATIONS, key="dependency"):
-    """The base of what the proxy of a dependency sees. cut: a fault has reset the connection instead."""
+    """The base class of the events recorded by the proxy that Fencepost puts in front of a dependency.
+
+    If `cut` is true, a fault reset the connection, so the step did not complete.
+    """
 
     key: str
     instance: int
@@ -13,13 +16,17 @@ class DependencyStep(Declared, section=Section.APPLICATIONS, key="dependency"):
 
 
 class DependencyConnect(DependencyStep, f="app-dependency-connect"):
-    """An instance has connected to a dependency. With cut, a fault has refused it."""
+    """An instance has connected to a dependency, or has tried to.
+
+    If `cut` is true, a fault refused the connection.
+    """
 
 
 class DependencyCall(DependencyStep, f="app-dependency-call"):
-    """An instance has sent the first bytes since the last answer. With cut, they did not reach the dependency.
+    """An instance has begun a call to a dependency: it has sent the first bytes since the last answer.
 
-    protocol: that in which it could be rejected. rejection: the status or error code with which a fault has done so.
+    If `cut` is true, the bytes did not reach the dependency. `protocol` names the call's protocol, if Fencepost can
+    answer with an error in it. If a fault did so, `rejection` is the status or error code.
     """
 
     protocol: str | None = None
@@ -27,6 +34,9 @@ class DependencyCall(DependencyStep, f="app-dependency-call"):
 
 
 class DependencyAnswer(DependencyStep, f="app-dependency-answer"):
-    """A dependency has begun to answer a call. With cut the answer was lost, and with delay_us it was held back."""
+    """A dependency has begun to answer a call.
+
+    If `cut` is true, the answer was lost. `delay_us` is the time for which a fault held it back.
+    """
 
     delay_us: int = 0

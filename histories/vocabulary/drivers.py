@@ -1,7 +1,7 @@
 """What the driver of a client library has printed, under `fencepost client`.
 
-A driver's keys are its own inventions, so they are stored as text. `id` and `content` are keyed hashes of a key and
-of a value, as `ids` and `values` are in `app-records`.
+A driver makes up its record keys, so they hold no user data and are stored as text. `id` and `content` are keyed hashes
+of a key and of a value, as `ids` and `values` are in `app-records`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,7 +20,7 @@ class DriverStart(DriverLine, f="app-driver-start"):
 
 
 class DriverAlive(DriverLine, f="app-driver-alive"):
-    """A driver's own timer has run."""
+    """A driver has printed its periodic sign of life."""
 
 
 class DriverExit(DriverLine, f="app-driver-exit"):
@@ -36,9 +36,10 @@ class DriverNonsense(DriverLine, f="app-driver-nonsense"):
 
 
 class DriverError(DriverLine, f="app-driver-error"):
-    """The library has reported an error outside a call. After a fatal one, the driver exits.
+    """The library has reported an error outside a call.
 
-    An internal one is a failed assertion or another programming error.
+    If `is_fatal` is true, the driver then exits. `is_internal` marks a failed assertion or another programming error in
+    the library.
     """
 
     message: str
@@ -47,7 +48,11 @@ class DriverError(DriverLine, f="app-driver-error"):
 
 
 class DriverCall(DriverLine, f="app-driver-call"):
-    """A driver is calling its library. An endless call need not return. A close may have a timeout."""
+    """A driver is calling its library.
+
+    If `is_endless` is true, the call need not return. `is_close` marks a call that closes the client, and `timeout_ms`
+    is the timeout of such a call, if it has one.
+    """
 
     method: str
     is_endless: bool
@@ -56,7 +61,10 @@ class DriverCall(DriverLine, f="app-driver-call"):
 
 
 class DriverReturn(DriverLine, f="app-driver-return"):
-    """The call has ended. message is its error."""
+    """A driver's call of its library has ended.
+
+    `message` is the error, or null after a success.
+    """
 
     method: str
     message: str | None
@@ -72,7 +80,10 @@ class DriverSend(DriverLine, f="app-driver-send"):
 
 
 class DriverSendResult(DriverLine, f="app-driver-send-result"):
-    """The producer has reported on a record. message is its error."""
+    """The producer has reported the result of a send.
+
+    `message` is the error, or null after a success.
+    """
 
     record: str
     offset: int | None
@@ -104,7 +115,10 @@ class DriverRebalance(DriverLine, f="app-driver-rebalance"):
 
 
 class DriverBegin(DriverLine, f="app-driver-begin"):
-    """A driver begins a transaction. It writes a record for each id, and all have the same content."""
+    """A driver begins a transaction.
+
+    It writes one record for each hashed key in `ids`. All have the same value, whose hash is `content`.
+    """
 
     transaction: str
     ids: Sequence[str]

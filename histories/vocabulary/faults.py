@@ -14,8 +14,8 @@ from fencepost.histories.vocabulary.declaration import (
 class Injected(Declared, f="", section=Section.FAULTS):
     """A fault of the nemesis. `f` is the kind of fault. If `error` is set, the fault was skipped.
 
-    fault is its position in the schedule, and nodes are those that it hit. Fields that are not listed are the fault's
-    own, as in the schedule.
+    `fault` is its position in the schedule, and `nodes` lists the nodes that it hit. The event may have further fields,
+    which are the parameters of that kind of fault, named as in the schedule.
     """
 
     fault: int | None = None
@@ -45,15 +45,19 @@ class Injected(Declared, f="", section=Section.FAULTS):
 
     @property
     def answers_with(self) -> str | None:
-        """The error that it gives to a request. Its field has the same name as the event's own `error`."""
+        """The error with which the fault answers a request.
+
+        This is `value["error"]`. The event's own `error` says why a fault was skipped.
+        """
         error: str | None = self.value.get("error")
         return error
 
 
 class Heal(Declared, f="heal", section=Section.MARKS):
-    """All faults end, except those that remain.
+    """All faults end, except the permanent ones.
 
-    quiet_us is the recovery period; outside lists any permanently removed nodes.
+    `quiet_us` is the length of the recovery period that follows. `outside` lists the nodes that permanent faults have
+    removed.
     """
 
     quiet_us: int = 0
@@ -61,19 +65,25 @@ class Heal(Declared, f="heal", section=Section.MARKS):
 
 
 class EndedEarly(Declared, f="ended-early", section=Section.MARKS):
-    """The fault with the index `ended` has reached its `until`."""
+    """A fault has ended early, because the failpoint in its `until` was reached.
+
+    `ended` is the fault's position in the schedule.
+    """
 
     ended: int
 
 
 class Recovered(Declared, f="recovered", section=Section.MARKS):
-    """All servers run and agree. With shortcuts, the remaining operations then start early. May be missing."""
+    """After the heal, all servers run and agree with each other.
+
+    If the run takes shortcuts, its remaining operations then start early. A history need not have this event.
+    """
 
 
 class QuietEnd(Declared, f="quiet-end", section=Section.MARKS):
     """The end of the run.
 
-    nodes has each node's final state, and operator that of a migration's operator.
+    `nodes` has the final state of each node. In a migration, `operator` has that of the simulated administrator.
     """
 
     nodes: Mapping[str, Any]

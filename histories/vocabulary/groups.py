@@ -58,15 +58,15 @@ class Tombstone(GroupEvent):
 class OffsetExpired(Tombstone, f="offset-expired"):
     """A committed offset expired.
 
-    After offsets.retention.minutes. of is the consumed partition. partition and record_offset locate the tombstone in
-    __consumer_offsets.
+    That happens after offsets.retention.minutes. `of` is the partition for which the offset was committed. `partition`
+    and `record_offset` locate the tombstone in __consumer_offsets.
     """
 
 
 class OffsetDeleted(Tombstone, f="offset-deleted"):
     """A committed offset was deleted. Its fields are those of offset-expired.
 
-    of is null for the group itself.
+    `of` is null if the tombstone deletes the group itself.
     """
 
     why: Literal["topic", "offsets", "group"]
@@ -75,8 +75,8 @@ class OffsetDeleted(Tombstone, f="offset-deleted"):
 class GroupGeneration(GroupEvent, f="group-generation"):
     """A group completed a join.
 
-    members has the instance of each member; only these may commit. replaced lists the members that are no longer in the
-    group.
+    `members` maps each member id to its group.instance.id, or to null. Only these members may commit. `replaced` lists
+    the members that are no longer in the group.
     """
 
     members: Mapping[str, str | None]
@@ -135,8 +135,8 @@ class GroupMember(TypedDict):
 class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     """A coordinator wrote or loaded a group of the consumer protocol.
 
-    The whole group: topics has the id and the partition count of each topic, and held the member of each partition.
-    Partitions are named by topic id and index, such as `orders@1f-0`.
+    The event has the state of the whole group. `topics` maps each topic to [topic id, partition count], and `held` maps
+    each partition to the member that holds it. Partitions are named by topic id and index, such as `orders@1f-0`.
     """
 
     why: str
@@ -181,7 +181,10 @@ class MemberRefused(GroupEvent, f="member-refused"):
 
 
 class Exchange(KeyedObservation):
-    """A request to a coordinator or its response, as the broker's listener saw it. A process numbers its requests."""
+    """A request to a coordinator or its response, as the broker's listener saw it.
+
+    `request` numbers the requests that the broker's process has received. A response has its request's number.
+    """
 
     request: int
 
@@ -189,8 +192,8 @@ class Exchange(KeyedObservation):
 class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="group"):
     """A broker received a request of a group's member.
 
-    generation is the member epoch in the consumer protocol. assignment is that of a SyncGroup, and protocols has the
-    assignors of a JoinGroup. A field that the request lacks is left out.
+    In the consumer protocol, `generation` is the member epoch. `assignment` is what a SyncGroup proposes, and
+    `protocols` lists the assignors of a JoinGroup. A field that the request lacks is left out.
     """
 
     api: Literal["join", "sync", "heartbeat", "leave", "consumer-heartbeat", "commit", "txn-commit"]
@@ -211,8 +214,8 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
 class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="group"):
     """A broker answered a group-request.
 
-    The error DISCARDED means that a later request replaced it. subscriptions is what the group's leader gets. partial:
-    some offsets of a commit were refused.
+    The error DISCARDED means that a later request replaced this one. `subscriptions` has the topics of each member,
+    which only the group's leader is sent. `partial` is true if some offsets of a commit were refused.
     """
 
     member: str | None = None
@@ -241,7 +244,8 @@ class ConsumerState(ConsumerEvent, f="consumer-state"):
 class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):
     """A consumer gained or gave up partitions.
 
-    consumer names one consumer object. committed: the commit for this revocation succeeded.
+    `consumer` names one consumer object. For a revocation, `committed` says whether the consumer's commit of its
+    positions succeeded.
     """
 
     how: Literal["assigned", "revoked", "lost"]
@@ -252,7 +256,7 @@ class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):
 
 
 class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
-    """A store appended offsets, inside a transaction or not."""
+    """A coordinator or ZooKeeper has written a group's offsets, inside a transaction or not."""
 
     offsets: Mapping[str, int]
     member: str | None = None
@@ -270,9 +274,9 @@ class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
 class OffsetCommitAccepted(OffsetsAccepted, f="offset-commit-accepted"):
     """An offset commit was appended.
 
-    record_offsets has, for each committed partition, the offset of its record in `partition` of __consumer_offsets.
-    If protocol is consumer, generation is a member epoch. If store is zookeeper, the ensemble committed it, and there
-    are only offsets, session and zxid.
+    `partition` is the group's partition of __consumer_offsets. `record_offsets` maps each consumed partition to the
+    offset of its commit record there. If `protocol` is `consumer`, `generation` is a member epoch. If `store` is
+    `zookeeper`, the ensemble committed the offsets, and the only other fields are `offsets`, `session` and `zxid`.
     """
 
     session: int = SOME
@@ -291,7 +295,7 @@ class OffsetCommitRefused(GroupEvent, f="offset-commit-refused"):
 class PartitionOwned(KeyedObservation, f="partition-owned", section=Section.GROUPS, key="group"):
     """A consumer before 0.9 claimed or released a partition.
 
-    owner is the consumer id, or null for a release. session is that of the transaction.
+    `owner` is the consumer id, or null for a release. `session` is the ZooKeeper session that made the change.
     """
 
     partition: str
@@ -317,7 +321,7 @@ class TxnStateWritten(CoordinatorEvent, f="txn-state-written", section=Section.T
 class BatchRedirected(KeyedObservation, f="batch-redirected", section=Section.TRANSACTIONS, key="partition"):
     """A transactional producer sent a batch to another broker than an earlier batch that has not ended.
 
-    record is its first record.
+    `record` is the id of the first record in the redirected batch.
     """
 
     record: str
@@ -326,8 +330,8 @@ class BatchRedirected(KeyedObservation, f="batch-redirected", section=Section.TR
 class TxnRequest(Exchange, f="txn-request", section=Section.TRANSACTIONS, key="transactional id"):
     """A broker received a request for a transaction coordinator.
 
-    producer has the sender's id and epoch, or -1 twice. AddOffsetsToTxn is an add with a group. version is that of the
-    transaction protocol.
+    `producer` is the sender's [producer id, epoch], or [-1, -1] if it has none. For AddOffsetsToTxn, `api` is `add` and
+    `group` is set. `version` is the version of the transaction protocol.
     """
 
     api: Literal["init", "add", "verify", "commit", "abort"]
@@ -341,7 +345,7 @@ class TxnRequest(Exchange, f="txn-request", section=Section.TRANSACTIONS, key="t
 class TxnResponse(Exchange, f="txn-response", section=Section.TRANSACTIONS, key="transactional id"):
     """A broker answered a txn-request.
 
-    producer has the id and epoch that the producer gets.
+    `producer` is the [producer id, epoch] that the response gives to the producer.
     """
 
     producer: tuple[int, int] = SOME
@@ -361,7 +365,7 @@ class TxnCoordinatorUnloaded(CoordinatorEvent, f="txn-coordinator-unloaded", sec
 class TxnOffsetsAccepted(OffsetsAccepted, f="txn-offsets-accepted", section=Section.TRANSACTIONS):
     """A group coordinator accepted a transaction's offsets. Its fields are those of offset-commit-accepted.
 
-    producer has its id and epoch.
+    `producer` is the transaction's [producer id, epoch].
     """
 
     producer: tuple[int, int]

@@ -17,7 +17,11 @@ class LoginError(StrEnum):
 
 
 class AppLogin(Declared, f="app-login", section=Section.APPLICATIONS):
-    """A broker took an OAuth token, or refused it as `expired`, `invalid` or `injected`. It expires in left_us."""
+    """A broker accepted or refused an OAuth token.
+
+    After a refusal, `error` is `expired`, `invalid`, or `injected` if a fault caused it. `left_us` is the time until
+    the token expires.
+    """
 
     instance: int
     connection: int

@@ -22,7 +22,8 @@ class NodeStarted(Observation, f="node-started", section=Section.PROCESSES):
 class NodeStopped(Observation, f="node-stopped", section=Section.PROCESSES):
     """A process ended.
 
-    A real server that exits unasked has its exit_code, negative for a signal, and the last lines of its log.
+    If a real server exited without being asked to, `exit_code` is its exit code (negative for a signal), and `log_tail`
+    has the last lines of its log.
     """
 
     how: Literal["kill", "shutdown", "power-loss"]
@@ -49,7 +50,8 @@ class RequestUnanswered(Observation, f="request-unanswered", section=Section.PRO
 class ForwardUnanswered(Observation, f="forward-unanswered", section=Section.PROCESSES, key="topic"):
     """A broker forwarded an administrator's request, and the attempt ended without saying whether it took effect.
 
-    The broker sends it again while its time limit allows. operation is the client's, such as `delete-topic`.
+    The broker sends it again while its time limit allows. `operation` names the client's operation, such as
+    `delete-topic`.
     """
 
     operation: str
@@ -59,9 +61,10 @@ class ForwardUnanswered(Observation, f="forward-unanswered", section=Section.PRO
 class StaleObeyed(Observation, f="stale-obeyed", section=Section.PROCESSES, key="partition"):
     """The transport saw the node obey a message with an older epoch than one that it had adopted.
 
-    kind names the epoch. effect is `accepted`, `fsync`, or the observation that the message caused. seen_in is the
-    index of the event with the newer epoch, if there is one. For a ZooKeeper server, the message is a controller's
-    committed write.
+    The transport is the simulated network. `kind` says which kind of epoch was stale. `effect` is what the node did:
+    `accepted`, `fsync`, or the name of the observation that the message caused. `seen_in` is the index of the event in
+    which the node adopted the newer epoch, if there is one. For a ZooKeeper server, the message is a controller's write
+    that it has committed.
     """
 
     message: str
@@ -76,7 +79,8 @@ class StaleObeyed(Observation, f="stale-obeyed", section=Section.PROCESSES, key=
 class RoleSuperseded(Observation, f="role-superseded", section=Section.PROCESSES, key="partition"):
     """The transport saw the node accept a request that ends its role, and the node has not left that role.
 
-    Without a key, it is its role in the metadata quorum.
+    The transport is the simulated network. The role is that of a replica of the partition in `key`. Without a key, it
+    is the node's role in the metadata quorum.
     """
 
     message: str
@@ -87,9 +91,10 @@ class DiskLost(KeyedObservation, f="disk-lost", section=Section.PROCESSES, key="
     """A file lost its unsynced data; with `wiped` or `damaged`, synced data too.
 
     The key is `orders-0/<topic id>`, `__cluster_metadata-0`, `quorum-state`, `zookeeper-log`, `zookeeper-snapshot`,
-    `zookeeper-accepted-epoch` or `zookeeper-current-epoch`. Logs have the offsets of the lost tail; small files have
-    lost and kept. wiped: the disk was replaced or a checksum failed. torn: only the last, half-finished write is lost.
-    damaged: recovery truncated the log at a bad checksum.
+    `zookeeper-accepted-epoch` or `zookeeper-current-epoch`. For a log, `from_offset` and `end_offset` delimit the lost
+    tail. For a small file, `lost` is the content that was lost, and `kept` the content that remains. `wiped` means that
+    the disk was replaced or a checksum failed. `torn` means that only the last, half-finished write is lost. `damaged`
+    means that recovery truncated the log at a bad checksum.
     """
 
     from_offset: int = SOME
@@ -114,7 +119,8 @@ class DiskFailed(KeyedObservation, f="disk-failed", section=Section.PROCESSES, k
 class DerivedState(Observation, f="derived-state", section=Section.DERIVED, key="partition"):
     """A node reported a cache or index.
 
-    source has the rows of a scan.
+    `what` says which one, and `rows` has its content as names with values. If `source` is set, it has the same rows as
+    the node has recomputed them from the underlying data, so that a checker can compare the two.
     """
 
     what: str
@@ -134,7 +140,9 @@ class DerivedState(Observation, f="derived-state", section=Section.DERIVED, key=
 class Promise(Observation, f="promise", section=Section.DERIVED):
     """A node sent a vote, epoch, acknowledgement or producer id.
 
-    Durable acknowledgements are sampled.
+    Other nodes rely on such a message. `what` is its kind, `promised` is the value that was sent, and `durable` is what
+    a power loss at that moment would have left of it. Of the acknowledgements that were already durable, only a sample
+    is recorded.
     """
 
     what: str
@@ -145,7 +153,8 @@ class Promise(Observation, f="promise", section=Section.DERIVED):
 class LeaderSeen(KeyedObservation, f="leader-seen", section=Section.REAL_CLUSTERS, key="partition"):
     """A polled broker reported a new leader, epoch or ISR.
 
-    The node is the leader, and told_by is the polled broker. The change may be older; brief states are missed.
+    `node` is the leader, and `told_by` is the broker that Fencepost polled. The change may have happened well before
+    the poll, and a state that begins and ends between two polls is missed.
     """
 
     topic_id: str | None
@@ -189,10 +198,12 @@ class StaleRequest(Observation, f="stale-request", section=Section.REAL_CLUSTERS
 
 
 class AppRecords(Declared, f="app-records", section=Section.APPLICATIONS, key="partition"):
-    """At the end, keyed hashes of a batch's records.
+    """The keyed hashes of the records in one batch of an application, recorded at the end of the run.
 
-    ids, keys and values are for pipelines. Without times_ms, hashes include the timestamp, and bodies does not.
-    undecoded has the index of each record in whose key or value no id was found, with the reason.
+    `hashes` has one hash for each record, and `times_ms` has the timestamps. If `times_ms` is missing, each hash also
+    covers the timestamp, and `bodies` has the hashes without it. `ids`, `keys` and `values` are the hashes by which a
+    pipeline's outputs are compared with its inputs. `undecoded` has [index in the batch, reason] for each record in
+    whose key or value no id was found.
     """
 
     batch: str
@@ -212,10 +223,11 @@ class AppClusterUnhealthy(Declared, f="app-cluster-unhealthy", section=Section.A
 
 
 class AppLog(KeyedObservation, f="app-log", section=Section.APPLICATIONS, key="partition"):
-    """A partition's log at the end, or when a client asks to delete its topic.
+    """The content of a partition's log, at the end of the run or when a client asks to delete its topic.
 
-    Each batch has its name, offset and state. Those below log_start_offset have been deleted, and are listed from
-    start_offset on.
+    `batches` has [name, base offset, state] for each batch from `start_offset` on. The name is the `batch` of the
+    `app-produce` that sent it. The state is `committed`, unless the batch's transaction is `aborted` or still `open`.
+    The list can include batches that the broker has already deleted: those below `log_start_offset`.
     """
 
     start_offset: int

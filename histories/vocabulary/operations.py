@@ -24,7 +24,10 @@ class KafkaOperation(Operation, section=Section.OPERATIONS):
 
     @property
     def open_attempts(self) -> int:
-        """How many attempts can take effect after this completion. Earlier releases have only `repeated`."""
+        """How many attempts of the operation got no answer, and so can still take effect after this completion.
+
+        Histories of earlier releases lack the count `unanswered`. There, `info` or the flag `repeated` counts as one.
+        """
         value = self.value or {}
         return int(value.get("unanswered", 1 if self.type == INFO or value.get("repeated") else 0))
 
@@ -47,9 +50,10 @@ class Read(KafkaOperation):
 
 
 class Produce(KeyedOperation, f="produce", key="partition"):
-    """Sends records. retries is set if it is retried without idempotence.
+    """Sends records.
 
-    `ok` adds base_offset and the epoch; for several batches also offsets and leader_epochs, one per record.
+    `retries` is true if the producer retries without idempotence. `ok` adds `base_offset` and `leader_epoch`. If the
+    records went in several batches, it also adds `offsets` and `leader_epochs`, with one item for each record.
     """
 
     records: Sequence[str]
@@ -70,9 +74,10 @@ class Produce(KeyedOperation, f="produce", key="partition"):
 
 
 class Poll(Read, f="poll"):
-    """Real clients have an instance. `ok` adds the records of each partition, the consumer and its partitions.
+    """Polls a consumer for records.
 
-    unreached has those whose leader was unknown or did not answer.
+    `ok` adds the `records` of each partition, the name of the `consumer`, and its assigned `partitions`. `unreached`
+    lists the partitions whose leader was unknown or did not answer. Only real clients set `instance`.
     """
 
     group: str | None = None
@@ -93,8 +98,11 @@ class OffsetWrite(KeyedOperation, key="group"):
 
 
 class CommitOffsets(OffsetWrite, f="commit-offsets"):
-    """Commits a group's offsets. `ok` locates the last record in __consumer_offsets, or has ZooKeeper's zxids. Failed
-    topics move to refused.
+    """Commits a group's offsets.
+
+    In `ok`, `partition` and `record_offset` locate the commit's last record in __consumer_offsets. For offsets in
+    ZooKeeper it has `zxids` instead. If the commit failed for some topics, their entries are in `refused` and not in
+    `offsets`.
     """
 
     offsets: Mapping[str, int] | None = None
@@ -126,8 +134,10 @@ class OffsetFetch(KeyedOperation, key="group"):
 
 
 class FetchOffsets(OffsetFetch, f="fetch-offsets"):
-    """Reads a group's committed offsets. `ok` adds offsets, -1 for none. In ZooKeeper also the server's zxids; with
-    dual commit, both stores.
+    """Reads a group's committed offsets.
+
+    `ok` adds `offsets`, with -1 for a partition that has none. For offsets in ZooKeeper, it also adds the answering
+    server's `zxids`. With dual.commit.enabled, `stores` has the offsets from Kafka and from ZooKeeper separately.
     """
 
 
@@ -166,8 +176,9 @@ class ListGroups(KafkaOperation, f="list-groups"):
 
 
 class DeleteRecords(KeyedOperation, f="delete-records", key="partition"):
-    """Deletes a partition's records below an offset. offset -1 is the high watermark. `ok` adds the lowest log start
-    offset of the replicas on live brokers.
+    """Deletes a partition's records below `offset`, where -1 stands for the high watermark.
+
+    `ok` adds `low_watermark`, the lowest log start offset of the replicas on live brokers.
     """
 
     offset: int
@@ -179,8 +190,10 @@ class DeleteGroup(OffsetWrite, f="delete-group"):
 
 
 class ListOffsets(Read, f="list-offsets", key="partition"):
-    """Looks up an offset by time. `ok` has the offset of timestamp, or of the first record that is at most ago_us old;
-    -1 if there is none.
+    """Looks up an offset by time.
+
+    The request has a `timestamp`, such as `latest`, or asks for the first record that is at most `ago_us` old. `ok`
+    adds `offset`, which is -1 if there is no such record.
     """
 
     key: str
@@ -204,7 +217,10 @@ class TopicChange(Administration, key="topic"):
 
 
 class CreateTopic(TopicChange, f="create-topic"):
-    """Creates a topic. `ok` adds topic_id. -1 stands for the broker's default."""
+    """Creates a topic.
+
+    In `partitions` and `replication_factor`, -1 stands for the broker's default. `ok` adds `topic_id`.
+    """
 
     partitions: int = -1
     replication_factor: int = -1
@@ -213,13 +229,13 @@ class CreateTopic(TopicChange, f="create-topic"):
 
 
 class CreatePartitions(TopicChange, f="create-partitions"):
-    """Adds partitions to a topic. count is the new total."""
+    """Adds partitions to a topic. `count` is the new total."""
 
     count_: int
 
 
 class DeleteTopic(TopicChange, f="delete-topic"):
-    """Deletes a topic. `ok` has topic_id."""
+    """Deletes a topic. `ok` has `topic_id`."""
 
 
 class SettingChange(Administration):
@@ -231,8 +247,10 @@ class SettingChange(Administration):
 
 
 class AlterConfig(SettingChange, f="alter-config", key="topic"):
-    """Changes a setting. `ok` adds repeated if an earlier attempt may still take effect. as_client: it is not sent as
-    the super user.
+    """Changes a setting of a topic.
+
+    If `as_client` is true, the request is sent as an ordinary client and not as the super user. In `ok`, `repeated` is
+    true if an earlier attempt may still take effect.
     """
 
     as_client: bool = False
@@ -251,7 +269,11 @@ class AlterBrokerConfig(KeyedOperation, f="alter-broker-config", key="broker id 
 
 
 class AlterClient(SettingChange, f="alter-client", key="user:name or client:name"):
-    """A key without a name is the default. name is a quota or SCRAM mechanism; value is the quota, a salt or null."""
+    """Changes a quota or a SCRAM credential of a user or a client id.
+
+    A key with nothing after its colon stands for the default. `name` is the quota's name or the SCRAM mechanism.
+    `value` is the quota, the credential's salt, or null to delete it.
+    """
 
 
 class MetadataRead(Administration):
@@ -268,15 +290,15 @@ class EntriesRead(MetadataRead):
 
 
 class DescribeConfig(EntriesRead, f="describe-config", key="topic"):
-    """Reads settings. `ok` has the entries."""
+    """Reads a topic's settings. `ok` has them in `entries`."""
 
 
 class DescribeClient(EntriesRead, f="describe-client", key="user:name or client:name"):
-    """Reads what is configured for a client. `ok` has the entries."""
+    """Reads the quotas and credentials of a user or a client id. `ok` has them in `entries`."""
 
 
 class DescribeAcls(EntriesRead, f="describe-acls", key="type:name"):
-    """Reads ACLs. `ok` has the entries."""
+    """Reads the ACLs of a resource. `ok` has them in `entries`."""
 
 
 class AclChange(Administration, key="type:name"):
@@ -288,14 +310,16 @@ class AclChange(Administration, key="type:name"):
 
 
 class CreateAcl(AclChange, f="create-acl"):
-    """Creates an ACL. `ok` may say whether the ACL was new."""
+    """Creates an ACL. `ok` may have `created`, which says whether the ACL was new."""
 
     created: bool | None = None
 
 
 class DeleteAcl(AclChange, f="delete-acl"):
-    """Deletes an ACL. `ok` may say whether the ACL existed. It adds repeated if an earlier attempt may still take
-    effect.
+    """Deletes an ACL.
+
+    `ok` may have `deleted`, which says whether the ACL existed. Its field `repeated` is true if an earlier attempt of
+    this request may still take effect.
     """
 
     deleted: bool | None = None
@@ -309,7 +333,7 @@ class DescribeTopics(MetadataRead, f="describe-topics"):
 
 
 class ElectLeader(TopicChange, f="elect-leader", key="partition"):
-    """Requests the election of a partition's leader. `ok` adds topic_id."""
+    """Requests the election of a partition's leader. `ok` adds `topic_id`."""
 
     election_type: str = ""
     leader: int | None = None
@@ -320,7 +344,7 @@ class UnregisterBroker(Administration, f="unregister-broker", key="node id"):
 
 
 class AddController(Administration, f="add-controller", key="node id"):
-    """Adds a voter to the quorum. KRaft only. directory is the id of its log directory."""
+    """Adds a voter to the quorum. KRaft only. `directory` is the id of its log directory."""
 
     directory: Any = None
 
@@ -332,16 +356,17 @@ class RemoveController(Administration, f="remove-controller", key="node id"):
 
 
 class Reassign(TopicChange, f="reassign", key="partition"):
-    """Moves a partition to other replicas. `ok` adds topic_id."""
+    """Moves a partition to other replicas. `ok` adds `topic_id`."""
 
     replicas: Sequence[int] | None = None
 
 
 class FinalRead(Read, f="final-read", key="partition"):
-    """Reads all of it after the heal. With isolation_level, `ok` also has end_offset and stable_offset.
+    """Reads a whole partition after the heal.
 
-    On real brokers, value_bytes is the size of all values, and the records below local_start_offset came from tiered
-    storage.
+    If `isolation_level` is set, `ok` also has the high watermark (`end_offset`) and the last stable offset
+    (`stable_offset`). On real brokers, `value_bytes` is the total size of the records' values, and the records below
+    `local_start_offset` came from tiered storage.
     """
 
     key: str
@@ -374,7 +399,7 @@ class TransactionalOperation(KeyedOperation, key="transactional id"):
 
 
 class InitTransactions(TransactionalOperation, f="init-transactions"):
-    """Starts a transactional producer. producer is a unique name."""
+    """Starts a transactional producer. `producer` is a unique name for that producer object."""
 
     timeout_us: int
 
@@ -382,9 +407,10 @@ class InitTransactions(TransactionalOperation, f="init-transactions"):
 class Txn(TransactionalOperation, f="txn"):
     """Runs one transaction. `ok` means committed.
 
-    Every completion adds sends (partition, id and offset), the unsent records that the client refused, the records of
-    each poll, the offsets, the partition and offset of each output's input, and how and when the application first
-    asked to end it.
+    Every completion, whatever its type, says what the transaction did. `sends` has [partition, record id, offset] for
+    each record, and `unsent` lists the records that the client itself refused. `polls` has the records of each poll,
+    and `offsets` the consumer offsets that were sent. `inputs` maps each output record to the [partition, offset] of
+    its input. `end` and `end_us` say how and when the application first asked to end the transaction.
     """
 
     group: str | None = None

@@ -6,18 +6,19 @@ from fencepost.histories.vocabulary.declaration import Declared, Section
 
 
 class StepBegan(Declared, f="step-began", section=Section.MARKS):
-    """The operator of a procedure began a step. They count from 1."""
+    """The operator of a procedure began a step. `step` counts from 1."""
 
     step: int
     action: str
 
 
 class ClusterHealth(Declared, f="cluster-health", section=Section.MARKS):
-    """What the operator of a procedure sees has changed.
+    """The cluster's health, as the operator of a procedure sees it, has changed.
 
-    The leaders are those that a majority of their own voters follows; null if no node needs one. unready has a reason
-    for each node that should run and does not work. topics are those of the deciding metadata; null if nobody has it.
-    rival_majorities are groups of running servers that could each elect a leader, because their lists of voters differ.
+    `quorum_leaders` and `ensemble_leaders` list each leader that a majority of its own voters follows. Each is null if
+    no node needs such a leader. `unready` has a reason for each node that should run and does not work. `topics` lists
+    the topics in the authoritative metadata, or is null if no node has that. `rival_majorities` lists groups of running
+    servers that could each elect a leader, because their lists of voters differ.
     """
 
     quorum_leaders: Sequence[int] | None
@@ -28,10 +29,11 @@ class ClusterHealth(Declared, f="cluster-health", section=Section.MARKS):
 
 
 class ProcedureEnded(Declared, f="procedure-ended", section=Section.MARKS):
-    """The end of a procedure's run, after the final reads. done is the number of finished steps.
+    """The end of a procedure's run, after the final reads.
 
-    obstacle says what the next step has waited for in vain, for the whole recovery time after the last fault.
-    known_topics has the topics in each node's own metadata. started and stopped are the nodes as the steps left them.
+    `done` is the number of finished steps. If the next step was blocked for the whole recovery time after the last
+    fault, `obstacle` says what it waited for. `known_topics` has the topics in each node's own metadata. `started` and
+    `stopped` list the nodes that the steps have left running and stopped.
     """
 
     done: int

@@ -25,7 +25,11 @@ class AppRequest(Operation, section=Section.APPLICATION_OPERATIONS, key="group")
 
 
 class AppProduce(AppRequest, f="app-produce", key="partition"):
-    """An application's producer sent a batch. producer has its id, epoch and base sequence. `ok` adds base_offset."""
+    """An application's producer sent a batch.
+
+    `batch` is the name by which other events refer to it. `producer` is [producer id, epoch, base sequence]. `ok` adds
+    `base_offset`.
+    """
 
     batch: str
     count_: int
@@ -37,7 +41,11 @@ class AppProduce(AppRequest, f="app-produce", key="partition"):
 
 
 class AppFetch(AppRequest, f="app-fetch", key="partition"):
-    """Each batch has its name, base offset and end offset. In a share group it is one range, with its count."""
+    """An application's consumer fetched records.
+
+    `batches` has [name, base offset, end offset] for each batch. In a share group, each range of acquired records is an
+    operation of its own, and `deliveries` is its delivery count.
+    """
 
     offset: int
     read_committed: bool
@@ -66,7 +74,10 @@ class AppLeave(AppRequest, f="app-leave"):
 
 
 class AppCommit(AppRequest, f="app-commit"):
-    """An application's consumer committed offsets. `ok` moves the partitions that failed to refused."""
+    """An application's consumer committed offsets.
+
+    In `ok`, the partitions whose commit failed are in `refused`, with their errors, and not in `offsets`.
+    """
 
     offsets: Mapping[str, int]
     member: str
@@ -77,7 +88,10 @@ class AppCommit(AppRequest, f="app-commit"):
 
 
 class AppAcknowledge(AppCommit, f="app-acknowledge"):
-    """The commit of a share consumer. Each range has its first and last offset, and how it is acknowledged."""
+    """A share consumer acknowledged records.
+
+    For each partition, `ranges` has a list of [first offset, last offset, type of acknowledgement].
+    """
 
     ranges: Mapping[str, Sequence[tuple[int, int, str]]]
 
@@ -130,7 +144,7 @@ class ZnodeWrite(ZnodeOperation, f="write"):
 
 
 class ZnodeCas(ZnodeOperation, f="cas"):
-    """Writes `value` if the znode has expected_version."""
+    """Writes `value` if the znode has `expected_version`."""
 
 
 class ZnodeRead(ZnodeOperation, f="read"):
@@ -146,7 +160,7 @@ class LockAcquire(ZnodeOperation, f="acquire"):
 
 
 class LockRenew(ZnodeOperation, f="renew"):
-    """Updates the lock's znode if it has expected_version."""
+    """Updates the lock's znode if it has `expected_version`."""
 
 
 class LockRelease(ZnodeOperation, f="release"):
@@ -154,7 +168,7 @@ class LockRelease(ZnodeOperation, f="release"):
 
 
 class LockOwner(ZnodeOperation, f="owner"):
-    """Reads an ephemeral znode's owner, which is missing if the znode is."""
+    """Reads which session owns an ephemeral znode. `ok` has no `owner` if the znode does not exist."""
 
 
 class SessionConnect(ZnodeOperation, f="connect"):

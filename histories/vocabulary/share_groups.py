@@ -19,8 +19,10 @@ class AlterGroupConfig(KeyedOperation, f="alter-group-config", key="group"):
 
 
 class SharePoll(KeyedOperation, f="share-poll", key="share group"):
-    """Polls as a member of a share group. `ok` adds the offset, id and delivery count of each record. final: it drains
-    the group after the faults.
+    """Polls as a member of a share group.
+
+    `ok` adds `records`, with [offset, record id, delivery count] for each record. `final` marks a poll that consumes
+    the group's remaining records after the faults.
     """
 
     consumer: str
@@ -38,7 +40,7 @@ class ShareAcknowledge(KeyedOperation, f="share-acknowledge", key="share group")
 
 
 class ShareClose(KeyedOperation, f="share-close", key="share group"):
-    """Closes the consumer's sessions, and leaves the group. With crash, it only drops its connections."""
+    """Closes the consumer's sessions, and leaves the group. With `crash`, it only drops its connections."""
 
     consumer: str
     crash: bool = False
@@ -57,7 +59,11 @@ class ShareEvent(KeyedObservation, section=Section.SHARE_GROUPS, key="share grou
 
 
 class ShareGroupChanged(ShareEvent, f="share-group-changed"):
-    """The coordinator wrote each member's topics and target, and the assignment of `member`, with topic ids."""
+    """The coordinator wrote a change of a share group.
+
+    `topics` and `targets` have each member's subscription and target assignment. `assignment` is the current assignment
+    of `member`. Partitions are named by topic id and index.
+    """
 
     why: Literal["heartbeat", "leave", "session", "initialized", "offsets", "deletion"]
     member: str | None
@@ -70,7 +76,10 @@ class ShareGroupChanged(ShareEvent, f="share-group-changed"):
 
 
 class ShareInitializing(ShareEvent, f="share-initializing"):
-    """The group coordinator asked for the first state of partitions. added: the group has others of that topic."""
+    """The group coordinator asked the share coordinator to initialise the state of partitions.
+
+    `added` is true if the group already has other partitions of that topic.
+    """
 
     topic_id: str
     partitions: Sequence[int]
@@ -79,14 +88,22 @@ class ShareInitializing(ShareEvent, f="share-initializing"):
 
 
 class ShareSessionEnded(ShareEvent, f="share-session-ended"):
-    """A member closed its share session at this broker, or its connection. It had these partitions, by topic id."""
+    """A member closed its share session at this broker, or its connection.
+
+    `partitions` lists the session's partitions, named by topic id and index.
+    """
 
     member: str
     partitions: Sequence[str] | None = None
 
 
 class ShareLeaderEvent(ShareEvent, key="partition"):
-    """An event of one loading of a share-partition at its leader. Ranges begin with their first and last offset."""
+    """An event of a share-partition at its leader.
+
+    The leader loads the share-partition's state from the share coordinator, and may do so again later. `loading` is the
+    number of the load that the event belongs to. In subclasses, each item of `ranges` begins with its first and last
+    offset.
+    """
 
     group: str
     topic_id: str
@@ -98,7 +115,10 @@ class ShareLeaderEvent(ShareEvent, key="partition"):
 
 
 class ShareLoading(ShareLeaderEvent, f="share-loading"):
-    """The leader asked for the group's state. loading numbers these requests within the broker's process."""
+    """A partition's leader asked the share coordinator for a share group's state.
+
+    `loading` numbers these requests within the broker's process. Later events about that state repeat the number.
+    """
 
 
 #: The first and the last offset, whether they are finished, and their delivery count.
@@ -106,8 +126,10 @@ StoredRanges = Sequence[tuple[int, int, bool, int]]
 
 
 class ShareLoaded(ShareLeaderEvent, f="share-loaded"):
-    """A partition's leader got a share group's state: ranges that are finished or not, with counts. Without a stored
-    start, reset gave one.
+    """A partition's leader got a share group's state.
+
+    `ranges` has [first offset, last offset, whether finished, delivery count] for each range of records. `reset` is set
+    if no start offset was stored, so that share.auto.offset.reset decided it.
     """
 
     start_offset: Measured[int]
@@ -128,7 +150,10 @@ class ShareLockEvent(ShareLeaderEvent):
 
 
 class ShareAcquired(ShareLockEvent, f="share-acquired"):
-    """A partition's leader locked ranges for a member. Each has its delivery count."""
+    """A partition's leader locked records for a member of a share group.
+
+    `ranges` has [first offset, last offset, delivery count] for each range of records.
+    """
 
     ranges: Sequence[tuple[int, int, int]]
     read_committed: bool
@@ -150,7 +175,10 @@ class ShareAcknowledged(ShareLeaderEvent, f="share-acknowledged"):
 
 
 class ShareReleased(ShareLeaderEvent, f="share-released"):
-    """Without an acknowledgement, a partition's leader archived ranges (true) or made them available (false)."""
+    """A partition's leader archived records or made them available again, without an acknowledgement.
+
+    `ranges` has [first offset, last offset, whether archived] for each range of records.
+    """
 
     why: Literal["expiry", "session", "no record"]
     ranges: Sequence[tuple[int, int, bool]]
@@ -158,7 +186,10 @@ class ShareReleased(ShareLeaderEvent, f="share-released"):
 
 
 class ShareDrained(ShareLeaderEvent, f="share-drained"):
-    """A fetch found no available record below end_offset, up to which the group may read."""
+    """A share group's fetch found no available record.
+
+    `end_offset` is the offset up to which the group may read.
+    """
 
     end_offset: Measured[int]
 
@@ -191,6 +222,9 @@ class ShareStateChanged(ShareCoordinatorEvent, f="share-state-changed"):
 
 
 class ShareStatesPruning(ShareCoordinatorEvent, f="share-states-pruning"):
-    """A share coordinator will delete its log below needed_offset, once everything so far is committed."""
+    """A share coordinator will delete the start of its log, once all that it has written is committed.
+
+    `needed_offset` is the first offset that it keeps.
+    """
 
     needed_offset: int

@@ -9,7 +9,7 @@ from fencepost.histories.vocabulary.declaration import Epoch, KeyedObservation, 
 class SegmentCopying(ReplicaEvent, f="segment-copying", section=Section.TIERED_STORAGE):
     """A leader began to copy a segment to the remote store.
 
-    segment is the id of this attempt.
+    `segment` is the id of this attempt.
     """
 
     segment: str
@@ -47,7 +47,7 @@ class LocalLogStart(ReplicaEvent, f="local-log-start", section=Section.TIERED_ST
 class RemoteRead(ReplicaEvent, f="remote-read", section=Section.TIERED_STORAGE):
     """A leader served records from the remote store.
 
-    A real client's batch has one name in records.
+    `records` has the record ids. A real client's batch appears there as one name, whatever its size.
     """
 
     segment: str
@@ -60,7 +60,8 @@ class RemoteRead(ReplicaEvent, f="remote-read", section=Section.TIERED_STORAGE):
 class LocalSegments(ReplicaEvent, f="local-segments", section=Section.TIERED_STORAGE):
     """What the leader of a tiered partition has on its disk at the end of the run.
 
-    segments has the end offset, the bytes and the newest timestamp of each. wall_us is the time of its clock.
+    `segments` has [end offset, size in bytes, newest timestamp] for each segment. `wall_us` is the time on the leader's
+    wall clock.
     """
 
     local_start_offset: int

@@ -13,7 +13,8 @@ class ZkEvent(Observation, section=Section.ZOOKEEPER):
 class ZkState(ZkEvent, f="zk-state"):
     """A server changed state.
 
-    following and leading begin when a quorum has acknowledged the leader. last_zxid is that of the log.
+    The states `following` and `leading` begin when a majority has acknowledged the leader. `last_zxid` is the last zxid
+    in the server's log.
     """
 
     state: Literal["looking", "following", "leading"]
@@ -26,8 +27,8 @@ class ZkState(ZkEvent, f="zk-state"):
 class ZkAppend(ZkEvent, f="zk-append"):
     """A server appended transactions, not yet synced.
 
-    Each entry has its zxid, digest, kind, session and request. kind is Create, SetData, ..., or Error for a failed
-    transaction. request is its number, or 0 if no client asked for it.
+    `entries` has [zxid, hash, kind, session, request number] for each transaction. The kind is Create, SetData and so
+    on, or Error for a failed transaction. The request number is 0 if no client asked for the transaction.
     """
 
     base_offset: int
@@ -37,7 +38,7 @@ class ZkAppend(ZkEvent, f="zk-append"):
 class ZkTruncate(ZkEvent, f="zk-truncate"):
     """A server truncated its log.
 
-    At its leader's request. zxid is the last that may stay.
+    Its leader has asked for that. `zxid` is the last transaction that may stay.
     """
 
     end_offset: int
@@ -48,7 +49,8 @@ class ZkTruncate(ZkEvent, f="zk-truncate"):
 class ZkSnapshot(ZkEvent, f="zk-snapshot"):
     """A snapshot is durable.
 
-    After received and recovered the log starts again. It holds only zxids above base_zxid. digest is that of the tree.
+    If `source` is `received` or `recovered`, the server's log starts again. The log holds only zxids above `base_zxid`.
+    `digest` is a hash of the tree of znodes.
     """
 
     zxid: int
@@ -69,7 +71,8 @@ class ZkApply(ZkEvent, f="zk-apply"):
 class ZkSession(ZkEvent, f="zk-session"):
     """A session began or ended.
 
-    created has timeout_us. closed has the paths that were removed, and those that the session still owns.
+    If `what` is `created`, the event has `timeout_us`. If it is `closed`, `removed` lists the ephemeral znodes that
+    were deleted, and `left` those that the session still owns.
     """
 
     session: int
@@ -83,7 +86,7 @@ class ZkSession(ZkEvent, f="zk-session"):
 class ZkSessionExpired(ZkEvent, f="zk-session-expired"):
     """The leader expired a session.
 
-    silent_us is the time since the client's last contact. The session ends in a later transaction.
+    `silent_us` is the time since the client's last contact. The session ends in a later transaction.
     """
 
     session: int
@@ -94,7 +97,7 @@ class ZkSessionExpired(ZkEvent, f="zk-session-expired"):
 class ZkSessionAttached(ZkEvent, f="zk-session-attached"):
     """A client connected.
 
-    zxid is the server's last, and last_zxid_seen the client's.
+    `zxid` is the server's last zxid, and `last_zxid_seen` is the last one that the client has seen.
     """
 
     session: int
@@ -106,8 +109,8 @@ class ZkSessionAttached(ZkEvent, f="zk-session-attached"):
 class ZkAnswered(ZkEvent, f="zk-answered"):
     """A client got a response.
 
-    `error` is ZooKeeper's code. watch is true for a read with a watch. mzxid, pzxid and owner come from the stat, if
-    there is one.
+    `error` is ZooKeeper's error code. `watch` is true for a read that sets a watch. `mzxid`, `pzxid` and `owner` come
+    from the znode's stat, if the response has one.
     """
 
     session: int
@@ -161,7 +164,8 @@ class MigrationState(Observation, f="migration-state", section=Section.MIGRATION
 class MigrationClaimed(Observation, f="migration-claimed", section=Section.MIGRATION):
     """A KRaft controller claimed /controller.
 
-    The offsets are those of the transaction in ZooKeeper's metadata. The epoch is that of /controller_epoch.
+    The offsets locate that transaction in ZooKeeper's log, where the history gives each zxid a range of offsets.
+    `controller_epoch` is the value of /controller_epoch.
     """
 
     next_offset: int
@@ -172,8 +176,9 @@ class MigrationClaimed(Observation, f="migration-claimed", section=Section.MIGRA
 class MigrationWritten(Observation, f="migration-written", section=Section.MIGRATION):
     """The controller wrote metadata to ZooKeeper.
 
-    ZooKeeper now holds the quorum's metadata up to offset. writes is their number; base_offset and end_offset are those
-    of the last write's transaction in ZooKeeper's metadata. The epoch is that of /controller_epoch.
+    ZooKeeper now holds the quorum's metadata up to `offset`. `writes` is the number of writes that this took.
+    `base_offset` and `end_offset` locate the last write's transaction in ZooKeeper's log, where the history gives each
+    zxid a range of offsets. `controller_epoch` is the value of /controller_epoch.
     """
 
     offset: int

@@ -98,7 +98,8 @@ class AfterFaults(TransactionChecker):
     def lacks_topic(self, rule: Rule, invocation: Event, event: ev.TransactionalOperation) -> bool:
         """Whether a simulated transaction sent to a partition that does not exist, or that a deletion affects.
 
-        Only the second is a check that is left out, and so it is counted.
+        A failure of such a transaction is no violation. If a deletion is the reason, this also counts a skipped check
+        of `rule`.
         """
         keys = {key for key, _, _ in event.sends} if isinstance(event, ev.Txn) else set()
         if any(self._is_deleted_for(event.key, key, invocation) for key in keys):
@@ -121,7 +122,10 @@ class AfterFaults(TransactionChecker):
         )
 
     def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
-        """Return the loss or the failed nodes that keep these ids from using their coordinators or these partitions."""
+        """Return what explains that these transactional ids are stuck: lost records, or nodes that are down for good.
+
+        places: the partitions that the transactions need, besides those of their coordinators.
+        """
         cause = self.cause_in(places, ids, since, until)
         survivors = Survivors(self.header, self.state)
         if self.is_real:
@@ -141,7 +145,12 @@ class AfterFaults(TransactionChecker):
         cause: Cause,
         details: Details = NO_DETAILS,
     ) -> None:
-        """Report a lack of progress, unless a problem of the real run or a replica that it did not show may be why."""
+        """Report that transactions are stuck after the faults.
+
+        On a real cluster, two cases give a gap instead, because Kafka may not be at fault. In the first, the test
+        itself had a problem, such as a fault's command that failed. In the second, some brokers are down for good, and
+        no poll has shown whether the transaction coordinator's partition depends on them.
+        """
         failed = sorted(self.state.faults.failed.intersection(self.header.brokers))
         # `seen_home` gives only the topic if no poll of the real brokers has shown its partitions.
         is_unseen = self.is_real and Survivors(self.header, self.state).seen_home(key) == TRANSACTIONS_TOPIC

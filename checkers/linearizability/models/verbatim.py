@@ -1,4 +1,8 @@
-"""Converts calls to operations without knowing their functions: for a model of the user, and for a recording.
+"""Converts a history's calls to operations for the linearizability check, without interpreting their values.
+
+The built-in models know what `read` or `cas` means, and interpret each call accordingly. This reader is for the two
+cases in which the values already have the form that the model expects: the user has written the model, or the history
+is a *recording*, which Fencepost's `exercise` has made by calling the user's own system.
 
 The value of the invocation is the argument, and that of the completion is the result. A `fail` is dropped, and an
 `info` is indeterminate. Lists become tuples, sets become frozensets, and maps become hashable dicts.
@@ -24,7 +28,8 @@ from fencepost.histories.pairing import FAIL, OK, Call
 class VerbatimReader:
     """Converts calls to operations without knowing their functions, in place of a `Reader`.
 
-    fields: the extra fields that the model reads. With these, each argument and result is a map of `value` and them.
+    fields: the names of further fields of an event that the model needs, such as `version`. If there are any, each
+        argument and result becomes a map, such as {"value": 3, "version": 7}.
     """
 
     fields: tuple[str, ...] = ()
@@ -52,9 +57,9 @@ class VerbatimReader:
 
 
 def _add_gap_of_answers(calls: Sequence[Call], reading: ReadContext) -> None:
-    """Record a gap if the error of a call may be an answer of the system.
+    """Record a gap if a call failed with an error that may describe the object's state, such as "not found".
 
-    A failure such as "not found" may be the violation, and the model never sees it.
+    Such an error can be the only sign of lost data. The model never sees errors, so it could not report that.
     """
     answers = (call for call in calls if call.type != OK and error_meaning(call) is not Meaning.OTHER)
     if (call := next(answers, None)) is not None:
