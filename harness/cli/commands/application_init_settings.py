@@ -10,6 +10,7 @@ from fencepost.harness.application.processes import output_tail
 from fencepost.harness.application.processes.command_secrets import without_command_secrets
 from fencepost.harness.cli.commands.application_options import ExecOptions
 from fencepost.harness.cli.options import typed_parameters
+from fencepost.harness.cli.typed_secrets import PUBLIC_OPTIONS
 from fencepost.harness.cli.values import TIME
 from fencepost.histories.text.durations import duration
 
@@ -27,6 +28,8 @@ def typed_settings(options: ExecOptions) -> dict[str, object]:
         match value := getattr(options, str(option.name)):
             case Users():
                 settings[key] = value.names
+            case tuple() if option.opts[0] in PUBLIC_OPTIONS:
+                settings[key] = list(map(str, value))
             case tuple():
                 settings[key] = [masked(str(text)) for text in value]
             case str():

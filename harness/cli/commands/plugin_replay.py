@@ -50,10 +50,14 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
         result = run(spec, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
-    remains, outcome = _outcome({violation.rule for violation in violations_in(compared.results)}, result)
+    stored_rules = {violation.rule for violation in violations_in(compared.results)}
+    remains, outcome = _outcome(stored_rules, result)
+    # An added rule can fail on an identical history, and must not end in exit code 0.
+    has_new_failure = any(violation.rule not in stored_rules for violation in violations_of(result.results))
+    exit_code = EXIT_CODES["unknown" if has_new_failure else compared.verdict]
     if as_json:
         output.print_json({**replay_data(compared), "failure_remains": remains, "with_plugins": report(result)})
-        return EXIT_CODES[compared.verdict]
+        return exit_code
     screen = Screen(verbose=verbose)
     screen.heading(f"{'; '.join(edits)}{outcome}", style="yellow", hang=2)
     output.add_verdict(screen, report(result), shown_by="--verbose shows them")
@@ -65,7 +69,7 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
         screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
     screen.command("store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins)}")
     screen.show(result.verdict)
-    return EXIT_CODES[compared.verdict]
+    return exit_code
 
 
 def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, str]:
@@ -77,6 +81,6 @@ def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, st
         return True, ": the failure remains"
     if waived := stored_rules.intersection(waived_rules(result.spec.plugins)):
         return None, f": the failure may remain, because the plugin waives {min(waived)}"
-    if any(gap.kind.reported in _CUT_SHORT for gap in result.gaps):
+    if any(gap.kind.reported in _CUT_SHORT or gap.kind is GapKind.NOT_DETERMINISTIC for gap in result.gaps):
         return None, ": it is not known whether the failure remains"
     return False, ": the failure is gone, but another rule breaks" if rules else ": the failure is gone"

@@ -175,6 +175,14 @@ def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, m
     assert not Path("loaded").exists()
 
 
+def test_replay_does_not_pass_if_an_added_rule_fails_on_the_same_history(fencepost: Command) -> None:
+    assert fencepost(*ONE_RUN)[0] == 0
+    rule = 'def never(events, check):\n    """Nothing happens."""\n    check(False, next(iter(events)), "It did.")'
+    Path("mine.py").write_text(f"from fencepost import user_rule\n@user_rule\n{rule}")
+    code, output, _ = fencepost("replay", *MINE)
+    assert (code, "identical" in output) == (2, True)
+
+
 def test_replay_does_not_take_a_waiver_for_a_fix(fencepost: Command) -> None:
     Path("mine.py").write_text(Path("repaired.py").read_text().replace("waives", "_unused"))
     pause = {"kind": "pause", "at": "800ms", "duration": "2s", "target": "follower orders-0"}
