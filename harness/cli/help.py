@@ -11,7 +11,7 @@ FIRST, OTHER = "Start with", "Other options"
 _BRIEF_EXAMPLES = 2
 #: The options of each purpose, in the order in which the sections are printed.
 _PURPOSES = {
-    "Your program": "config init update compose-file service sample url "
+    "Your program": "config init update compose-file service producer sample url allow-address "
     "topic feed setup instances restarts grace-period until-caught-up python "
     "client-property role virtual-time skip-waits",
     "Reading the history": "format field function only per-key",

@@ -35,6 +35,7 @@ class Injected(Declared, f="", section=Section.FAULTS):
     loss_per_mille: int = 0
     period_us: int = 0
     topic: str | None = None
+    setting: str | None = None
     partition: str | None = None
     message: str | None = None
     log: str | None = None

@@ -7,7 +7,9 @@ import pytest
 from locations import ROOT
 
 _PAGE = (ROOT / "docs" / "findings" / "flaws-found-in-kafka.md").read_text().replace("\\\n", "")
-_CONFIRMED = _PAGE.partition("\n## Confirmed on real brokers\n")[2].partition("\n## ")[0]
+_CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("\n## ")[0]
+#: Of the flaws that others have reported, only the model shows the last.
+_CONFIRMED += _PAGE.partition("\n## Reported by others\n")[2].partition("\n### ROLL-BACK-EPOCH")[0]
 #: A flaw's heading -> its text.
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:])
 _REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"

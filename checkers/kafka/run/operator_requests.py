@@ -63,8 +63,7 @@ class OperatorRequests:
         if fault.f == "alter-config":
             settings = (fields for _, kind, fields in metadata.new_records if kind == "ConfigRecord")
             return any(
-                fields["resource_name"] == fault.topic
-                and f"{fields['name']}={fields['value']}" == fault.value["setting"]
+                fields["resource_name"] == fault.topic and f"{fields['name']}={fields['value']}" == fault.setting
                 for fields in settings
             )
         changes = metadata.changes.partitions if metadata.changes else ()
@@ -72,7 +71,7 @@ class OperatorRequests:
 
 
 def _is_request_of(fault: ev.Injected, invocation: ev.Operation) -> bool:
-    is_undoing = invocation.f == "alter-config" and invocation.value["value"] is None
+    is_undoing = isinstance(invocation, ev.AlterConfig) and invocation.value_ is None
     return (
         invocation.f == OPERATION_OF_FAULT[fault.f]
         and invocation.key == (fault.partition or fault.topic)
