@@ -112,7 +112,7 @@ def test_a_stored_run_keeps_its_model(fencepost: Command, option: str, other: st
 def test_a_flaw_that_only_the_model_shows_counts_only_on_request(doubts_model: bool, verdict: str) -> None:
     result = run(as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model))
     name_flaws(result)
-    assert (report_to_data(report(result))["verdict"], named(report_to_data(report(result)))) == (
+    assert (report(result)["verdict"], named(report_to_data(report(result)))) == (
         verdict,
         {"LATE-HEARTBEAT"},
     )
@@ -123,7 +123,7 @@ def test_no_flaw_is_blamed_for_another_bug_and_that_failure_comes_first(tmp_path
     campaign = Campaign(CampaignConfig(SimulatedSeeds(specs[0]), 0, 2, 1, tmp_path))
     for seed, spec in enumerate(specs):
         name_flaws(result := run(as_released(spec)), "EventuallyUnfenced")
-        campaign.add(SeedOutcome(seed, result.verdict, violations=report_to_data(report(result))["violations"]))
+        campaign.add(SeedOutcome(seed, result.verdict, violations=report(result)["violations"]))
     assert [(row["seed"], len(row["flaws"])) for row in flaw_rows(campaign, str)] == [(1, 0), (0, 1)]
     assert [outcome.seed for outcome in campaign.failures_to_tell().values()] == [1]
 
