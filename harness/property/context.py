@@ -65,7 +65,7 @@ class UnreadRuns:
     def add(self, run: object, describe: Callable[[], str]) -> None:
         """Remember a run until a test looks at it.
 
-        describe: a method of the run, which keeps its `id` in use.
+        describe: a bound method of the run. It keeps the run alive, so that Python cannot reuse its `id`.
         """
         if self.is_watched:
             self.words[id(run)] = describe

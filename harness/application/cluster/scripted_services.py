@@ -313,8 +313,8 @@ class ScriptedServices(RunningServices):
     def _until(self, is_done: Callable[[Status], bool], patience_us: int | None = None) -> bool:
         """Wait for a condition, and return whether the run can go on.
 
-        patience_us: stop waiting this long after the faults, and in any case before the lack of input looks like a
-            stall.
+        patience_us: give up on the condition this long after the faults have ended. It is capped at half of the
+            recovery timeout, because a longer time without new input would look like a stall of the application.
         """
         began_us = self._now_us
 

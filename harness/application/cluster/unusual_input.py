@@ -28,7 +28,8 @@ class UnusualWriter(Writer):
 
     An ordinary record follows the unusual one in its partition. So a service need not commit a record that it drops,
     and one that drops the whole batch is found out.
-    due: the kind and the topic, until that is written. Transactions go on to the end, so that a marker comes last.
+    due: the change to make, and its topic. The caller sets it, and it becomes None once the record is written. For
+        input in transactions it stays set, so that the partitions end with a transaction marker.
     """
 
     def __init__(self, server: ClusterServer, is_over: threading.Event, deployment: Deployment) -> None:

@@ -190,9 +190,9 @@ class ProgressWatch:
     # --- one look -----------------------------------------------------------------------------------------------------
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
-        """Return when the last hand-written fault that has not begun is due, or None if none will come.
+        """Return the latest start time of the user's own faults that have not begun, or None if none is waiting.
 
-        It is 0 for one that waits for an event, not a time. Generated faults need not happen.
+        A fault that waits for an event counts as time 0. Generated faults are ignored, because they need not happen.
         """
         waiting = [
             fault.at_us or 0

@@ -1,7 +1,10 @@
 """Tells the calls of an instance to a dependency apart without reading them, so that each can lose an answer once.
 
-A call's *place* is its number in a piece of work, which begins when the instance gets records or commits. A batch has
-more calls than places, so its last ones, such as a COMMIT, are also known by the sizes of the call and its answer.
+The proxy sees only bytes. So it numbers the calls, and starts again whenever the instance gets records or commits
+offsets. In this module, that number is the call's *place*.
+
+Only a limited number of places is tracked, and a batch of records may take more calls. So a call is also recognised by
+its size and the size of its answer. That finds the last calls of a batch, such as a COMMIT.
 """
 
 from collections import Counter
@@ -31,14 +34,17 @@ class CallPlaces:
         self._lengths: list[int] = []
 
     def begin_work(self, has_committed: bool) -> None:
-        """Note a fetch with records, or a commit. A client may fetch ahead while the application still retries."""
+        """Restart the numbering of calls, because the instance has fetched records or committed offsets.
+
+        Only a commit shows that its retries are over: a client may fetch ahead while the application still retries.
+        """
         if has_committed and self._retries < MOST_PLACES:
             self._retries = 0
         self._lengths += [self._calls] if self._calls else []
         self._calls = 0
 
     def is_untried(self, sizes: Sizes) -> bool:
-        """Return whether the next answer is for a call that recurs, and that has not lost one yet."""
+        """Return whether the current call is of a kind that was seen before, and whose answer was never dropped."""
         return any(self._seen[kind] and kind not in self._lost for kind in self._kinds(sizes))
 
     def note_answer(self, sizes: Sizes, is_lost: bool) -> None:

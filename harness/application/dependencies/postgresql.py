@@ -38,7 +38,10 @@ def _as_nobody() -> dict[str, Any]:
 
 
 def _hand_over(folder: str, options: dict[str, Any]) -> None:
-    """Give a folder of root to the server's user. The top comes last, so that this user changes nothing meanwhile."""
+    """If root owns a folder, make the server's user the owner of it and of all its content.
+
+    The folder itself comes last, so that this user cannot change the content while root is still going through it.
+    """
     if "user" not in options or os.stat(folder).st_uid != 0:
         return
     for parent, _, names in os.walk(folder, topdown=False):

@@ -24,8 +24,9 @@ def read_dead_letters(texts: Iterable[str]) -> list[str]:
 def by_pipeline(declared: Sequence[tuple[Sequence[Pipeline], Iterable[str]]]) -> dict[str, tuple[str, ...]]:
     """Return the topics of dead letters by the name of their pipeline. Raises InputError.
 
-    declared: pipelines, with the topics that the user has named for them. A topic belongs to those that have it as an
-    output, or else to all that do not read it. A further output with a usual name needs no declaration.
+    declared: pairs of some pipelines and the dead-letter topics that the user has named for them.
+    Each named topic is assigned to the pipelines that list it as an output. If none does, it is assigned to all that do
+    not read it. An output other than a pipeline's first also counts if it is named like a dead-letter topic.
     """
     topics_by_pipeline: dict[str, list[str]] = {}
     for pipelines, texts in declared:

@@ -34,7 +34,7 @@ class Dependency:
     command: runs the server for one run; None if it runs already.
     ready: succeeds once that server can be used.
     scripts: are then run once, for example to create tables.
-    proxy_port: that of the first instance's proxy, which the others follow; 0 takes free ones.
+    proxy_port: the port of instance 0's proxy. Further instances get the next ports. With 0, free ports are chosen.
     psql: the command line of its client, if it is a PostgreSQL that Fencepost starts.
     dump: prints what it has stored.
     is_known: it is one of `SERVERS`, so the processes of `command` do all its work.

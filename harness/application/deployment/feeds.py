@@ -54,18 +54,20 @@ class Endpoint:
 class Feed:
     """The records for one topic, or the requests for one endpoint.
 
-    topic: with an endpoint, only a name.
-    key: None for that of the sample, or else the id.
-    value: also the body of a request.
+    topic: the topic to write to. If the feed has an `endpoint`, this is only the feed's name.
+    key: the template of the key. With None, the sample's key is used, or else the record's id.
+    value: the template of a record's value, or of a request's body.
     command: prints the samples before each run.
     takes_records: a sample with a key and a value stands for a whole record.
-    repeats: after the last sample it begins again.
+    repeats: after the last sample, the feed begins again with the first.
     unique: the fields of the samples that get a new id in every record; None lets a run choose one.
-    id_places: where a sample gets a new id when the feed begins again. A run sets this and the next two.
-    unique_places: where it gets one in the first round too.
-    renewal: the other tokens that change when the feed begins again.
-    order: for each id, the one to write in its turn, if that is another.
-    encoders: for "key" and "value", if they have a schema. A run sets them.
+
+    These fields are set by a run, not by the user:
+    id_places: the keys, headers and fields in which a sample gets a new id when it is used again.
+    unique_places: those in which it gets a new id even at its first use.
+    renewal: which other long ids, such as UUIDs, are replaced when a sample is used again.
+    order: the id that is due -> the id to write instead. It is used to reverse the input.
+    encoders: the serializers for "key" and "value", if these have a schema.
     """
 
     topic: str

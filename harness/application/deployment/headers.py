@@ -59,7 +59,7 @@ def running_header(
 
 
 def final_header(execution: WireExecution, run_record: RunRecord, gaps: Iterable[Gap]) -> Header:
-    """Return the header of a finished run. It has keyed hashes, but no id, key or value."""
+    """Return the header of a finished run. Records' ids, keys and values appear in it only as salted hashes."""
     missing = execution.missing_features()
     gaps = [*(Gap(GapKind.MISSING_FEATURE, gap) for gap in missing.values()), *gaps]
     if run_record.observed is not None and run_record.plan.effects is None:
@@ -139,7 +139,10 @@ def _final_application_header(
 
 
 def _closed_groups(execution: WireExecution) -> dict[str, int]:
-    """Return when each group's clients closed their last connection to its coordinator, unless one may still work."""
+    """Return, by consumer group, when its clients closed their last connection to the coordinator.
+
+    A group is left out if one of these connections is still open, because its client may still be working.
+    """
     closed_us = {taken.connection: taken.time_us for taken in execution.inputs if taken.kind == Kind.CLOSE}
     connections: dict[str, list[int]] = {}
     for event in execution.recorder.events:

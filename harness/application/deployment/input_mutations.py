@@ -21,7 +21,8 @@ class InputMutation:
     damage: returns the record to write in its place, which needs no output. It must be picklable.
     fills_limit: it is enlarged to nearly the size limit, and needs no output. An exit with an error is right too.
     is_repeated: it is written twice.
-    aborted_bytes: it is written in a transaction that is aborted, with copies up to this size.
+    aborted_bytes: unless None, the record is written in a transaction that is aborted. Copies of the record fill that
+        transaction up to this size.
     in_transactions: it and all later records are written in committed transactions.
     waits_for_work: it may end the run or all progress, so the service must first show that it works.
     """

@@ -43,7 +43,7 @@ class SentRequest(NamedTuple):
 class FeedRecord:
     """The test input that one run has given to the application.
 
-    written_us: its amount, as a time at their own rate.
+    written_us: the amount of input, as the time that the feeds need for it at their configured rate.
     records: each with its `${id}` and its topic.
     requests: in the order of their answers.
     failing_service: the one whose requests have failed. Its output is shown.
@@ -84,11 +84,12 @@ class UnusualRecord:
 class ScriptRecord:
     """What has happened in a run whose input and faults follow a script.
 
-    disturbed_us, early_requests: when it first disturbed the application, and the requests until then.
-    has_spare: it starts a further instance.
-    halted_by: the instance that has exited with an error where that is a right outcome.
-    dead_letter: the service that must set the unusual input aside, and the topic for that; or nothing.
-    keepers: all places that keep that input without the fault.
+    disturbed_us: when the script first disturbed the application, for example with a fault.
+    early_requests: the counts of the application's requests up to that time.
+    has_spare: the script starts a further instance during the run.
+    halted_by: the instance that has exited with an error, if exiting is a correct reaction to the unusual input.
+    dead_letter: the service that must dead-letter the unusual input, and the topic for that; or empty.
+    keepers: all topics, tables and files in which that input ends up in a run without the fault.
     """
 
     disturbed_us: int | None = None
@@ -133,13 +134,14 @@ class Confirmation(StrEnum):
 class Durations(NamedTuple):
     """How long a run with `--skip-waits` took, on the programs' clock and on the real one.
 
-    clock_us: on the clock of its programs.
-    real_us: on that of the machine.
-    real_rate_us: the part of both in which the clock could not jump.
-    reason: the main reason for that part, unless it is short.
-    may_mislead: the clock has jumped, and a program has called a server that keeps real time.
-    confirmation: set if such a run has failed.
-    rules: those that it broke, if it was repeated.
+    clock_us: the run's duration on the clock of its programs.
+    real_us: its duration on the machine's clock.
+    real_rate_us: for how long the programs' clock could not jump. Both durations include this time.
+    reason: the main reason why it could not jump; None if that time was short.
+    may_mislead: the clock has jumped, and a program has called a server that keeps real time. Such a call can time out
+        without any fault.
+    confirmation: if `may_mislead` is set and the run has failed, the result of confirming that in real time.
+    rules: the rules that the run broke with skipped waits, if it was then repeated.
     """
 
     clock_us: int

@@ -142,7 +142,11 @@ def _whole_records(documents: Sequence[str]) -> Samples | None:
 
 
 def _is_record(names: Collection[str]) -> bool:
-    """Whether an object is a whole record. Unknown fields call for clearer signs: a value may have a key too."""
+    """Whether a JSON object with these field names describes a whole Kafka record, and is not just a record's value.
+
+    A value may happen to have fields called `key` and `value`. So if the object also has unknown fields, it needs more
+    of a record's fields, such as `topic` or `offset`.
+    """
     found = set(names)
     if not found & _VALUES:
         return False

@@ -84,7 +84,8 @@ class Sample:
 class Samples:
     """The samples of one feed.
 
-    items: with columns, each value is a list of cells. With the names, a large table would fill the memory.
+    items: the samples. If they come from a table, each holds only the list of its cells, to save memory.
+    columns: the names of that table's columns. They are added to a sample when it is read.
     reading: how the text was read, such as "20 lines, each a value".
     unsent: the fields of whole records whose meaning is not known.
     """
@@ -108,10 +109,10 @@ class Samples:
         return [self[index] for index in range(min(number, len(self)))]
 
     def with_copies(self, place: IdPlace) -> tuple[IdPlace, ...]:
-        """Return the place of the id, with the key and the headers that repeat it.
+        """Return where the samples have their id: at `place`, and in the key and the headers that are copies of it.
 
-        They must do so in all samples, because a customer or a version may equal an id by chance. If there is only one
-        id, the name of a header decides.
+        A copy must agree with the id in all samples, because a customer or a version may equal one id by chance. If the
+        samples have only one id, that cannot be tested. A header then counts only if its name ends in "id" or "key".
         """
         first = [item for item in self.items[:COMPARED_SAMPLES] if item.key or item.headers]
         ids = [one.id_at(place) for one in first]
@@ -142,7 +143,10 @@ def _with_new_id(text: str, span: slice, record_id: int) -> str:
 
 
 def id_like(old: str, record_id: int) -> str:
-    """Return a new id of the same kind, unless a placeholder has made the old one."""
+    """Return a new id in the form of `old`: a UUID for a UUID, or else the same prefix with `record_id` as its number.
+
+    If a placeholder has already put `record_id` into `old`, that is returned unchanged.
+    """
     if str(record_id) in old or uuid_of(record_id) in old:
         return old
     return uuid_of(record_id) if _UUID.fullmatch(old) else f"{old.rstrip('0123456789')}{record_id}"

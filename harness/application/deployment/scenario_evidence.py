@@ -18,7 +18,10 @@ def has_rebalanced(events: Sequence[Event]) -> bool:
 
 
 def has_passed_a_consumer(events: Sequence[Event]) -> bool:
-    """Whether a consumer resumed before the log's start. A commit on its way can prevent that."""
+    """Whether retention has overtaken a consumer, so that it got a committed offset below the log start offset.
+
+    Deleting its uncommitted records does not ensure that: a commit that was in flight may still move the offset on.
+    """
     starts: dict[str, int] = {}
     for event in events:
         if isinstance(event, Injected) and event.f == "retention" and not event.error:

@@ -76,7 +76,7 @@ class Script(NamedTuple):
     service: the one that it tests.
     unusual, topic: the input that is to be among the first burst for that topic.
     dead_letters: the topic in which the service must set that input aside, or nothing.
-    keepers: all topics, tables and files that keep that input without the fault.
+    keepers: all topics, tables and files in which the unusual input ends up in a run without the fault.
     """
 
     steps: Sequence[ScriptStep] = ()

@@ -45,9 +45,11 @@ class Candidate(NamedTuple):
     body: str
 
     def inputs(self, topics: Collection[str]) -> Iterator[GivenInput]:
-        """Yield the request with a token in its id, then in a text, and then unchanged: a token may get it refused.
+        """Yield up to three versions of the request, in the order in which to try them as input.
 
-        topics: those that the application reads, for a path that names one.
+        The first has a unique id in its id field, and the second in a field of free text, so that it can be found in
+        the output. The last is unchanged, because the service may refuse the other two.
+        topics: the topics that the application reads. One of them is filled in if the path has a parameter for a topic.
         """
         topic = min(topics, default="events")
         path = _PARAMETER.sub(lambda found: topic if "topic" in found[0].lower() else "${id}", self.path)

@@ -73,7 +73,7 @@ class Container:
     """A service of Compose.
 
     stage: its image, with what Compose overrides.
-    templates: the same, with marks in place of the values of `.env`.
+    templates: like `stage`, but with a *mark*, which names the variable, in place of each value from `.env`.
     """
 
     definition: Service

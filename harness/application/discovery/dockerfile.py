@@ -70,10 +70,10 @@ def words_of(line: str) -> list[str]:
 def parse_dockerfile(
     text: str, context: Path, target: str | None, arguments: Mapping[str, str], values: Mapping[str, str]
 ) -> BuildStage:
-    """Return the stage `target`, or else the last.
+    """Parse a Dockerfile, and return its build stage with the name `target`, or else its last stage.
 
-    arguments: those of the build.
-    values: for the marks in these arguments, where they choose a stage.
+    arguments: the build arguments. They may still refer to variables of `.env`.
+    values: the values of those variables. They are filled in only in `FROM` lines.
     """
     stage = preamble = BuildStage()
     stages: dict[str, BuildStage] = {}

@@ -82,7 +82,7 @@ class Discovery:
 
     @property
     def without_input(self) -> list[str]:
-        """The topics that are read and that get no records, beside a feed for another."""
+        """The topics that the application reads and that nothing writes to. Empty if there is no feed at all."""
         idle = self.read - self.written - {feed.topic for feed in self.feeds} - self.filled
         return sorted(
             topic for topic in idle if self.feeds and not (INTERNAL_TOPIC.search(topic) or is_for_failures(topic))

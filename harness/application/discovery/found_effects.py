@@ -81,7 +81,11 @@ def _with_effects(
 
 
 def _with_repeating_keys(trial: Trial, run: Run, users_topics: list[str], progress: ProgressListener) -> list[Feed]:
-    """Return the feeds with repeating keys, unless effects are then missing: a service may take the key for the id."""
+    """Return the feeds changed to use only a few record keys, so that the order within a key can be checked.
+
+    A trial run tests that change. If output is then missing, the feeds are returned unchanged: the service may take the
+    key for the record's id, and drop the others as duplicates.
+    """
     plan, effects = trial.plan, run.effects
     kept = {*users_topics, *ApplicationHeader.of(trial.result.run.header).compacted}
     before = plan.deployment.feeds

@@ -35,7 +35,10 @@ class Recording:
     has_transactions: bool
 
     def feed(self) -> Feed:
-        """Return the feed of these records. Ids that never repeat, but are too short for tokens, are made longer."""
+        """Return a feed that has these records as its samples.
+
+        An id field that differs in each record, but is too short to be searched for in the output, gets long new ids.
+        """
         samples = sample_files.read_samples("\n".join(self.lines), ".jsonl", has_records=True)
         records = compared_fields(samples)
         unique = [name for name in id_fields(records) if differs_in_all(records, name)]
@@ -54,7 +57,8 @@ def recording_of(
 ) -> Recording:
     """Return as many of the records as fit into a feed's file. Raises InputError if they cannot be stored.
 
-    public: the values that are no secret, although output masks them. An event's type is often its topic's name.
+    public: values that may be written to the file, although they are masked as possible secrets in a program's output.
+        The topic's name is always allowed, because records often have it as their event type.
     """
     try:
         lines = [_line_of(record, {topic, *public}) for record in records]

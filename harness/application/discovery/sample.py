@@ -82,7 +82,7 @@ def read_input(sample: str | None, url: str | None) -> GivenInput:
 
 
 def may_be_secret(name: str, text: str) -> bool:
-    """Return whether a field of a record may hold a secret. A random look does not count, because ids have it too."""
+    """Return whether a field of a record may hold a secret. Looking random is no sign of that, because ids do too."""
     name = _HARMLESS_NAME.sub("", name.replace("-", "_"))
     if secrets_of(name, "") or secrets_in_command([f"{name}=value"], {}) or _KNOWN_KEY.search(text):
         return True
@@ -128,7 +128,10 @@ def with_unique(feed: Feed, name: str) -> Feed:
 
 
 def _fixed_fields(feed: Feed) -> dict[str, str]:
-    """Return the fields of a feed's template that have no placeholder. One inside a string cannot be changed."""
+    """Return the fields of a feed's JSON template that have the same value in each record, with those values.
+
+    Fields of JSON that is nested inside a string are left out, because they cannot be replaced.
+    """
     document = sample_files.as_valid_json(feed.value.text)
     fields = {}
     for name in fields_of(document):
@@ -157,7 +160,10 @@ def _with_field(feed: Feed, name: str, new_id: str) -> Feed:
 
 
 def with_repeating_key(feed: Feed) -> Feed:
-    """Return the feed with a few keys, if its key only copies an id of its value. Only equal keys have an order."""
+    """If a feed's key is only a copy of the id in its value, return the feed with eight repeating keys instead.
+
+    Order is checked only among records with the same key, so unique keys would leave it untested.
+    """
     key = "${id}" if feed.key is None else feed.key.text
     is_copy = key in feed.value.text and ID_PLACEHOLDER.search(key) is not None
     return replace(feed, key=Template("${id % 8}")) if is_copy else feed

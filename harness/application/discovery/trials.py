@@ -33,7 +33,7 @@ class Trial:
 
     @property
     def changed_places(self) -> set[str]:
-        """The places in which the services have left work. Logs and dead letters are none."""
+        """The topics, tables and files to which the services have written, except for logs and dead letters."""
         if (observed := self.result.record.observed) is None:
             return set()
         return {
@@ -44,7 +44,10 @@ class Trial:
         }
 
     def traced_places(self, *feeds: Feed) -> set[str]:
-        """Return the changed places with the tokens of several inputs of these feeds. A shared row has one."""
+        """Return those `changed_places` that contain the unique ids of at least two inputs of these feeds.
+
+        One is not enough: a single row that each input overwrites also has the id of the last input.
+        """
         if (observed := self.result.record.observed) is None:
             return set()
         traces = observed.control.traces
@@ -53,7 +56,7 @@ class Trial:
         return {place for place in self.changed_places if len(numbers.intersection(traces.at(place))) > 1}
 
     def lacks_tokens(self, feed: Feed) -> bool:
-        """Return whether another unique field of a feed might show more."""
+        """Return whether some output cannot be matched with the feed's input, so another unique field may help."""
         if not self.traced_places(feed):
             return True
         # The ids that repeat in several real samples are meant to. With one sample, nobody knows.

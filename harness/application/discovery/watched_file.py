@@ -89,7 +89,10 @@ class WatchedFile:
         return [f"{topic.name}:{topic.partitions}" for topic in self.discovery.topics if topic.name not in named]
 
     def _never_aborted(self) -> list[str]:
-        """Return the new values of `never` for the recorded topics, unless anything writes there in transactions."""
+        """Return the entries `aborted:TOPIC` to add to `never`, which keep a sweep from testing aborted input.
+
+        Each recorded topic gets one, unless its producer or a service may write to it in transactions.
+        """
         discovery = self.discovery
         values = [
             f"aborted:{topic}"

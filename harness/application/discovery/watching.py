@@ -113,7 +113,10 @@ class Watcher(Observer):
         return self._milestones() != before
 
     def _milestones(self) -> tuple[int, ...]:
-        """Return numbers that change with any news. Output counts only up to a limit, because it may never end."""
+        """Return counts that change whenever the services do something new, such as fetching from a further topic.
+
+        Written records count only up to a limit, because a service may write for ever.
+        """
         traffic = self._traffic
         outputs = min(traffic.records.total(), 2 * _RECORDS * (len(traffic.inputs) + (1 if self._has_sent else 0)))
         return len(traffic.fetched), len(traffic.written), outputs, traffic.is_working, len(traffic.missing)
@@ -166,7 +169,10 @@ class Watcher(Observer):
             yield NO_COMMIT
 
     def _are_all_waiting_for_requests(self) -> bool:
-        """Whether each service listens on a fixed port or its `{port}`. A build tool would take a free one."""
+        """Whether each service listens on a fixed port, or on the `{port}` that Fencepost has given it.
+
+        An ephemeral port does not count. It may belong to a build tool that has not yet started the service.
+        """
         chosen = set(self._setup.ports.values())
         return all(
             any(port < _FREE_PORTS or port in chosen for port in supervisor.ports()) for supervisor in self._supervisors
@@ -307,7 +313,10 @@ class Watcher(Observer):
         return sorted(name for name in writers if name not in busy and not traffic.reads[name])
 
     def _with_same_keys(self) -> Iterator[Pipeline]:
-        """Yield a pipeline for each topic of the setup whose keys are all in an output. Its records have no tokens."""
+        """Yield a pipeline from each topic that the setup has filled to each output topic with exactly the same keys.
+
+        The setup's records lack the unique ids that feeds add, so only their keys can show where they go.
+        """
 
         def keys_in(topic: str) -> Counter[bytes | None]:
             return Counter(record.key for *_, record in read_client_records(self._server, topic))

@@ -2,6 +2,9 @@
 
 `fencepost.toml` gets committed. So it only refers to the values of `.env` and of an `env_file`. If such a value has
 the address of a container, the file gets the replacement of that address, and none of the text around it.
+
+A *mark* stands in a text in place of such a value, and names its variable. To *rewire* a text is to replace the
+containers' addresses in it by those of the run's servers.
 """
 
 import os
@@ -167,7 +170,10 @@ class Wiring:
         return True
 
     def fixed_port(self, server: Container) -> int | None:
-        """Return the port that a server must really have, where `hosts` cannot redirect localhost for Go."""
+        """Return the port on which a server of the run must listen for this program; None if any port will do.
+
+        Usually the key `hosts` redirects a hard-coded `localhost:PORT`. For a Go program, that is not always possible.
+        """
         if not self.container.is_on_host or self._can_redirect:
             return None
         advertised = re.findall(r"://(?:localhost|127\.0\.0\.1):(\d+)", " ".join(server.stage.environment.values()))
@@ -278,7 +284,10 @@ class Wiring:
         return any(value in (*server.hosts, *server.ports, *server.published, _DOCKER_HOST) for server in servers)
 
     def _with_marks(self, template: str, values: Mapping[str, str], rewired: Callable[[str], str]) -> str:
-        """Rewire a text of the Compose file. Its variables stay marks, unless they form an address: `$HOST:$PORT`."""
+        """Replace the containers' addresses in a Compose text, and reveal as few values of `.env` as possible.
+
+        A variable is filled in only if it is a part of such an address, as in `$HOST:$PORT`. The others stay marks.
+        """
         shown = {
             name: values[name]
             for name in UNSET.findall(template)

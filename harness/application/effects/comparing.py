@@ -170,10 +170,11 @@ class Comparison(RunView):
     # --- failed requests ----------------------------------------------------------------------------------------------
 
     def _unmatched(self, accounts: ConsumerAccounts) -> tuple[dict[int, set[str]], Counter[str]]:
-        """Return the places that each failed request lacks, and how many items in each belong to no request.
+        """Return the places that each failed HTTP request has not reached, and each place's number of leftover items.
 
-        An item may have only an id that the service made. Without a response, nothing need link that to its request,
-        so each such item stands for one that seems to be missing.
+        A row may have only an id that the service has generated. If the request got no response, nothing links the row
+        to it. So each item that belongs to no known request is credited to one failed request that seems to lack that
+        place. The items that remain after that are the leftover ones.
         """
         failed = {number: account for number, account in accounts.inputs.items() if account.has_failed}
         if not failed:
@@ -252,7 +253,8 @@ class Comparison(RunView):
     def _further_inputs(self, effect: Effect) -> Iterator[Difference]:
         """Yield a difference if a place has inputs that it does not get without faults.
 
-        A filter that has forgotten its state lets more pass. An input that lacks another effect is set aside.
+        For example, a filter that has lost its state lets more records pass. An input that is also missing from another
+        place is not reported here, because it counts as dead-lettered.
         """
         usual = set(self.expected.inputs[effect.consumer.source])
         if (

@@ -36,18 +36,19 @@ class ServiceInput(NamedTuple):
 class Effect(NamedTuple):
     """A place that the inputs of a consumer must reach.
 
+    An item is a record, row, line or call in that place.
     writers: the services whose items count.
-    earlier: how many items an input has there before this consumer gets it.
-    untouched: the values of a row that the consumer has yet to update.
-    only: the inputs that must reach it, unless all must.
-    condition: in place of that, a field and a value that their records have.
-    least: the fewest items of an input.
-    most: the most items for each of its records.
-    values: by field, and by input or `EACH`, those on which the controls agree.
+    earlier: how many items an input already has in the place before this consumer processes it.
+    untouched: if the consumer updates rows, the field values by which a row shows that it was not updated yet.
+    only: the numbers of the inputs that must reach the place; None if there is no such list.
+    condition: an alternative to `only`, as (field, value). Just the inputs with that value must reach the place.
+    least: the fewest items that an input must leave.
+    most: the most items that an input may leave, for each record of that input.
+    values: field -> an input, or `EACH` for all -> the hashed values that both runs without faults have written.
     has_order: each input is one record, so the order of the outputs can be checked.
-    alternatives: the places with which it forms one output. Each input reaches just one of them all.
+    alternatives: other places that an input may reach instead. Each input reaches this place or one of those.
     keeps_last: only the last input of each key must be there.
-    is_long_lived: its keys expire, but not within a day.
+    is_long_lived: the place's keys expire, but not within a day.
     """
 
     consumer: ServiceInput
@@ -104,10 +105,10 @@ class Effect(NamedTuple):
 
 
 class State(NamedTuple):
-    """A place without tokens that a consumer changes, such as a table of sums.
+    """A place that a consumer changes, but that has no ids of single inputs, such as a table of sums.
 
-    fields: those on which the controls agree.
-    least: the fewest records of a topic.
+    fields: the fields that ended with the same values in both runs without faults.
+    least: if the place is a topic, the fewest records that it must have.
     """
 
     consumer: ServiceInput
@@ -131,16 +132,17 @@ class Doubt(NamedTuple):
 class ExpectedEffects(NamedTuple):
     """All that the runs without faults, the controls, have shown about where the input must end.
 
-    usual_places: those that an input has reached at any time. It is not set aside there.
-    inputs: by source, those of the first control.
-    input_us: their amount, if each run must get the same.
-    unchecked: the consumers that have nothing to check.
+    unchecked: the consumers that have no output to check.
+    usual_places: the places that an input has reached at any time. An input there does not count as dead-lettered.
+    inputs: the numbers of the first control's inputs, by their source (a topic, or the HTTP requests).
+    input_us: the amount of that input as a time at the feeds' rate, if each run must get the same input.
     questions: the reasons why no run can be VALID until the user has answered.
-    doubts: those of the questions that the story of a missing input can explain.
-    names: by location, the name of each place in a database.
-    changing: the places that get any item.
-    rejecting: those that a record reaches which cannot be processed.
-    rejected: the consumers whose input goes only there.
+    doubts: the questions about a place that gets only some inputs. Showing what happened to a missing input can help
+        the user to answer them.
+    names: the full name of a table or key, with its server and database -> the name that results show.
+    changing: the places to which anything is written.
+    rejecting: the places in which a malformed record ends up.
+    rejected: the consumers whose ordinary input ends up only in such places, so that they may be rejecting all of it.
     """
 
     consumers: Sequence[ServiceInput] = ()

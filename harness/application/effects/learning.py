@@ -71,7 +71,7 @@ class Control(NamedTuple):
     """One run without faults.
 
     passed: the places in which an input was seen while it ran.
-    stages: only the second has them.
+    stages: what each consumer changed when it was released. Only the second run releases them one by one.
     names: as those of `ExpectedEffects`.
     late_us: how long its last effect came after its work in Kafka.
     """
@@ -176,7 +176,8 @@ class _Learner:
     def _learn_last_inputs(self, stage: Stage, effect: Effect) -> None:
         """Learn a place that keeps only the last input of each key.
 
-        A number beside the last input may be a sum over the earlier ones, so it is compared as a state.
+        A row may also have a number that is not from the last input, and so may be a sum over the earlier ones. The
+        final content of the place is then compared too, as a `State`.
         """
         traces, place = self._first.traces, effect.place
         detailed = self._with_details(effect)
@@ -241,7 +242,11 @@ class _Learner:
         )
 
     def _rules(self, effect: Effect) -> Iterator[Effect]:
-        """Yield the ways to say which inputs are due: all, those with one value, or the same ones in each run."""
+        """Yield versions of an effect with different guesses at which inputs must reach its place, the simplest first.
+
+        The guesses are: all inputs; those with a certain value in one field; exactly those that reached it in the first
+        run.
+        """
         yield effect
         traces = self._first.traces
         given = traces.given(effect.consumer.source)

@@ -50,9 +50,10 @@ class Observation:
         )
 
     def keepers(self, expected: ExpectedEffects) -> list[str]:
-        """Return the lasting places that have set the bad record aside.
+        """Return the topics, tables and files in which the application has stored the malformed record for good.
 
-        Without its value it may have no token. Then its place is one that nothing changes in the controls.
+        A record without its value may have no id to search for. An item that belongs to no input then stands for it, if
+        its place is meant for dead letters or logs, or stays unchanged in the runs without faults.
         """
         traces = self.control.traces
         keepers = []

@@ -45,7 +45,10 @@ def unproven(expected: ExpectedEffects, demands: Demands, fed: Collection[str]) 
 def with_rejections(
     expected: ExpectedEffects, consumers: Sequence[ServiceInput], first: Control, probed: Probed, demands: Demands
 ) -> ExpectedEffects:
-    """Add a question for each of these consumers whose input in the `first` control fared as the probes did."""
+    """Add a question to the user for each of these consumers that seems to reject all its input.
+
+    The sign is that its ordinary input, in the `first` run without faults, went only where the malformed records went.
+    """
     for consumer in consumers:
         places = expected.places_of(consumer)
         fates = [

@@ -53,7 +53,11 @@ def can_forget(place: str) -> bool:
 
 
 def keeps_last_of_each_key(effect: Effect, traces: Traces) -> bool:
-    """Return whether a place has one input of each key, from the key's last batch. The order in that may be wrong."""
+    """Return whether a place keeps exactly one input of each key, as an upsert does.
+
+    That input must be from the last batch with this key. It need not be the last one in that batch, because the service
+    may process a batch in the wrong order.
+    """
     given = traces.given(effect.consumer.source)
     reached = effect.reached(traces).keys() & given
     keys = traces.by_key(effect.consumer.source)

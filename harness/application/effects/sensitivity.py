@@ -20,7 +20,11 @@ def relied_on(expected: ExpectedEffects, demands: Demands) -> list[State]:
 
 
 def with_sensitivity(expected: ExpectedEffects, half: Traces, demands: Demands) -> ExpectedEffects:
-    """Add a question for each place that ends the same after half of the input; a note if there is other output."""
+    """Add a question to the user for each place that cannot show a loss, because half of the input leaves it the same.
+
+    If the consumer has another output that can show a loss, add only a note.
+    half: the traces of the run with half of the input.
+    """
     insensitive = [
         state
         for state in relied_on(expected, demands)

@@ -87,7 +87,10 @@ class Traces:
         return next((delivery.partition for delivery in self.deliveries.get(record.batch, ())), "")
 
     def by_key(self, source: str) -> list[list[int]]:
-        """Return the inputs of each key of a topic, in their order. A key in several partitions has none."""
+        """Return, for each record key of a topic, the numbers of its inputs in log order.
+
+        A key whose records are in several partitions is left out, because they have no order.
+        """
         records: dict[tuple[str, ...], list[Item]] = {}
         for record in self.new.get(Kind.TOPIC.place(source), ()):
             if record.key:
@@ -163,7 +166,10 @@ class Traces:
         return found
 
     def _split(self, batch: Item, owners: set[int]) -> dict[int, list[Item]]:
-        """Split an item with several inputs into an empty item for each. Batches differ from run to run."""
+        """Split an item that holds several inputs, such as a bulk insert, into items for the single inputs.
+
+        The new items have no fields. Inputs are batched differently in each run, so the content cannot be compared.
+        """
         times = {number: Counter[str]() for number in owners}
         for name, tokens in batch.tokens_by_field.items():
             for number in self._owners_of(tokens):

@@ -70,7 +70,10 @@ class Complaints:
                 self._note_addresses(" ".join(shown))
 
     def with_last_error(self, lines: Sequence[str]) -> list[str]:
-        """Return the last lines of the output. If a stack or an object ends them, the error before it comes last."""
+        """Return the last lines of a program's output, arranged so that the last line is informative.
+
+        If they end with stack frames or a printed object, such lines are dropped, and the last error is put at the end.
+        """
         telling = [line for line in lines if not _FILLER.fullmatch(line)]
         if not (lines and self.errors and _FILLER.fullmatch(lines[-1])):
             return list(lines)

@@ -249,9 +249,10 @@ class SurvivorWatch:
 
 
 def instance_holding(server: WireServer, connection: socket.socket, called: int) -> int:
-    """Return the instance whose process has opened a connection to a port of the instance `called`.
+    """Return the number of the instance whose process has opened this connection.
 
-    They differ where services share an address. If the system does not show the process, the port decides.
+    called: the instance for which the cluster has opened the port. Another instance can connect to it if services share
+        an address. `called` is returned if the operating system does not show the client's process.
     """
     groups = {
         watch.group: number

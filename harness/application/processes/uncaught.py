@@ -11,7 +11,8 @@ _END_OF_TRACEBACK = re.compile(rf"(?:  \| )?{_CLASS}(?::|$)")
 class Uncaught:
     """Collects the uncaught exceptions that a program's output shows.
 
-    classes: the names of those exceptions, without their modules. Of a chain, it has the first.
+    classes: the names of those exceptions, without their modules. Of chained exceptions, only the one that is printed
+        first is included.
     """
 
     def __init__(self) -> None:

@@ -133,7 +133,8 @@ class Survey(ClusterView):
     def _take(self, broker: int, topic: str, told: Values) -> None:
         """Update a partition's leader and ISR from one broker's metadata.
 
-        Within one epoch, only the leader's own report is new.
+        A report is ignored if it has an older leader epoch. With the same epoch, only the leader's own report counts,
+        because other brokers may have an outdated ISR.
         """
         partition, epoch = f"{topic}-{told['partition_index']}", told["leader_epoch"]
         leader, known = told["leader_id"], self.cluster.replicas.get(partition)
@@ -201,7 +202,10 @@ class Survey(ClusterView):
         return replace(log, end_offset=new[-1].end_offset, batches=[*log.batches, *new]) if new else log
 
     def _paused_producers(self) -> set[int]:
-        """Return the producer ids of the paused instances. Those abort nothing, so a marker for one shows a timeout."""
+        """Return the producer ids of the paused instances.
+
+        A paused producer cannot abort its transaction. So an abort marker with its id shows a transaction timeout.
+        """
         paused = {host.index for host in self.cluster.clients if host.paused}
         if not paused:
             return set()

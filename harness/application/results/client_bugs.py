@@ -259,8 +259,9 @@ def suspects_in(
 ) -> list[Suspect]:
     """Return the known client bugs whose symptoms an application showed, each with the affected groups and topics.
 
-    uncaught: by instance, the classes of the exceptions that have ended one of its threads or tasks. Each rules out the
-    bugs that do not raise it, unless the history itself must prove the bug.
+    uncaught: by instance, the classes of the exceptions that have ended one of its threads or tasks. Such an exception
+        may be the real cause of the symptoms. So a bug that is not known to raise it is not suspected, except for bugs
+        with `needs_proof`, which the history must prove anyway.
     """
     answers = [
         event for event in events if isinstance(event, AppRequest) and event.type == OK and event.time_us <= ended_us

@@ -147,7 +147,8 @@ def _client_of(request: AppProduce | AppCommit) -> str | int | None:
 def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: RunRecord) -> bool:
     """Whether a fault that found no process needs no report.
 
-    Its scenario only delays the start of an instance, or is refused with a message of its own.
+    There are two such cases. A scenario may kill an instance before its start on purpose, to make it join late. And a
+    crash scenario gets an error message of its own if Fencepost has not started the application.
     """
     if scenario is None or miss is not Miss.NO_PROCESS:
         return False

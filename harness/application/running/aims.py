@@ -69,7 +69,8 @@ def aimed(schedule: Schedule, deployment: Deployment, profile: Profile | None) -
 def _must_be_hit(schedule: Schedule, deployment: Deployment, profile: Profile) -> bool:
     """Whether a crash scenario must hit this pipeline's service, and may not be skipped as not applicable.
 
-    Among `all` scenarios, that holds only for a service that no other one can hit.
+    With `--schedule all`, it may be skipped if the service fetches, writes or calls a dependency, because other
+    scenarios can then hit that service.
     """
     instances = deployment.instances_of(schedule.aim)
     if SCENARIOS[schedule.name].requires is not WRITING or not deployment.instances[instances[0]].pipelines:

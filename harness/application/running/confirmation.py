@@ -95,7 +95,8 @@ def _begins_afresh(plan: Plan, run: Run, watch: ProgressListener) -> bool:
 def _resets_state(deployment: Deployment) -> bool:
     """Whether each run is known to start with empty databases, or would notice old data.
 
-    `--output-ids` shows old data. Whatever `--verify` reads may outlive even a server that each run starts.
+    That holds with a setup, which can empty them, and with `--output-ids`, which shows old data. It also holds if each
+    run starts all dependencies itself, unless there is a `--verify`, which may read data from elsewhere.
     """
     expected, dependencies = deployment.expected, deployment.dependencies
     has_new_servers = (

@@ -125,7 +125,10 @@ def generate_faults(
 
 
 def _episodes_of_seed(rng: RandomSource, swarm: Swarm, is_slow: bool) -> list[Fault]:
-    """Return two to seven groups of related faults; only an outage and one group if timeouts are long."""
+    """Return the faults of two to seven episodes.
+
+    is_slow: the clients' timeouts are long. The seed then gets only one outage of the brokers and one further episode.
+    """
     faults: list[Fault] = []
     outages = [(entry, weight) for entry, weight in swarm.entries if entry.name == _OUTAGE]
     if is_slow and outages:
@@ -236,7 +239,10 @@ class _Episodes:
         return table
 
     def _group(self, timing: FaultTiming, partition: str) -> groups.Group:
-        """The replicas of a partition or of a coordinator, as their clients see them."""
+        """Describe a partition's replicas as a target for the fault generators.
+
+        Faults on them begin at the application's requests, and their lengths follow from its timeouts.
+        """
         points = tuple(APPLICATION + name for name, _ in self._steps)
         group = replace(groups.replicas(timing, partition), requests=("elect-leader", "reassign-partition"))
         return replace(group, peers="clients", timeouts_us=self._timeouts_us, steps=points)

@@ -233,7 +233,8 @@ class Plan:
     def run(self, run: Run, watch: ProgressListener, trouble: str = "") -> ApplicationResult:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError.
 
-        trouble: the kind of its fault, if failures of one rule have a cause for each kind.
+        trouble: the kind of the run's fault. With `--skip-waits`, a failure may have to be confirmed in real time. That
+            is done once for each combination of rule, service and this kind.
         """
         with (
             run_directory() as directory,

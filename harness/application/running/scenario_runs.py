@@ -254,10 +254,13 @@ class ScenarioSubject(ApplicationSubject):
         return self.plan.is_aimed and max(*map(len, parts), *(_profile_in(result).groups for result in results)) > 1
 
     def needs_reference(self, results: Sequence[SeedOutcome] = ()) -> bool:
-        """Return whether a run without faults must come first. These results then do not count, unless one has failed.
+        """Return whether a run without faults must be made before the schedules.
 
-        It gives the baseline output and the effects. A scenario needs it to count the occurrences of its step (seed 1
-        just takes the first), to find the services and groups, or to learn the clients' timeouts.
+        Such a run gives the baseline output, and shows where the input must arrive. A scenario needs it to count the
+        occurrences of its step (seed 1 just takes the first), to find the services and groups, or to learn the clients'
+        timeouts.
+        results: the runs that were already made without it. They do not count if this returns True. If one of them has
+            failed, this returns False, so that the failure is kept.
         """
         is_over = any(result.verdict == "invalid" or _profile_in(result).is_interrupted for result in results)
         if self.reference.profile is not None or is_over:

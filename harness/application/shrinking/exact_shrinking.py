@@ -29,7 +29,10 @@ Faults = list[Fault]
 
 
 def began_us(violation: ReportedViolation, events: Sequence[Event]) -> int:
-    """Return the time of the first event or step that a violation cites. It is mostly found only at the run's end."""
+    """Return the time of the first event or step that a violation cites.
+
+    The violation's own time says little, because most violations are detected only at the end of the run.
+    """
     times_us = [events[index].time_us for index in violation.events if index < len(events)]
     times_us += [step.time_us for step in violation.explanation.steps]
     return min([violation.time_us, *times_us])
@@ -48,9 +51,10 @@ def near_violation(violation: ReportedViolation, events: Sequence[Event]) -> lis
 def with_fewer_instances(
     faults: Sequence[Fault], result: ApplicationResult, instances: Sequence[int]
 ) -> dict[int, Fault]:
-    """Return by their indexes the faults for a run with only these instances, which are numbered from 0 again.
+    """Adapt the faults to a run that has only these instances, and return them by their old indexes.
 
-    The steps of the others are gone, so each fault gets the time at which it began, and the node that its step chose.
+    The instances are numbered from 0 again, and faults on the removed ones are dropped. A removed instance's request
+    may have triggered a fault. So each fault is fixed to the time at which it began, and to the node that it hit.
     """
     hosts = ApplicationHeader.of(result.run.header).hosts  # the node id of each instance
     from_us = result.report["application"]["faults_from_us"]  # `at_us` counts from here

@@ -129,7 +129,7 @@ def _guesses(trial: Attempt, result: ApplicationResult, violation: ReportedViola
 
 
 def _schedule_of(run: Run) -> Faults:
-    """Return the faults to shrink. A run with a scenario has none, because that has only the faults that it needs."""
+    """Return the faults that shrinking may remove. Returns none if the run has a scenario, which is minimal already."""
     faults = [fault for fault in run.faults if isinstance(fault, Fault)]
     return faults if len(faults) == len(run.faults) else []
 

@@ -76,10 +76,12 @@ class SkippingClock(Clock):
     def on_dependencies(
         self, owes_answer: Callable[[], bool], databases: Collection[int] = (), ports: Iterable[int] = ()
     ) -> None:
-        """Mark the processes so far as dependencies, which keep the clock from jumping only while they owe an answer.
+        """Declare the processes that were started so far to be dependencies, and not programs under test.
 
-        databases: the processes of those that do all their work themselves. Once they sleep, an answer is complete.
-        ports: those of their proxies.
+        owes_answer: returns whether a call to a dependency is under way. Only then do they keep the clock from jumping.
+        databases: the process ids of the dependencies that call no further server. When all threads of such a database
+            sleep, it has finished its answer.
+        ports: the ports of those databases' proxies.
         """
         assert self._mover is not None
         assert self._page is not None
@@ -278,9 +280,10 @@ class _Mover:
             nap_s *= _NAP_GROWTH
 
     def _is_still_idle(self) -> bool:
-        """Return whether no thread has run since all slept, or only one, which has woken no other and sleeps again.
+        """Return whether all threads are known to be still asleep, without checking each of them again.
 
-        That spares a look at all threads for each turn of a short timer.
+        That is so if none has run since the last full check. It is also so if a single thread has run, has woken no
+        other, and sleeps again. This saves a full check at each tick of a short timer.
         """
         if self._is_quiet:
             return True

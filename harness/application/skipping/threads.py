@@ -132,7 +132,7 @@ class RunThreads:
 
     @property
     def leader(self) -> Thread | None:
-        """The thread that has begun the run, unless that one moves the clock."""
+        """The thread that created this object; None if it is the one that moves the clock, which is not watched."""
         return self._own.threads.get(self._leader)
 
     @property

@@ -116,17 +116,19 @@ class Area(StrEnum):
 class SweepCase:
     """One test of a sweep: one step of a service, failed in one way.
 
-    what: the fault, as a part of a sentence.
-    fallback: a run that is aimed less closely, for when the first misses.
-    is_required: the service does its work with this step, so the sweep cannot be VALID if the case is not reached.
-    is_slow: it outlasts the clients' timeouts, during which they keep trying.
-    can_provoke: the second round may add a fault to it.
-    never: the text with which `--never` leaves it out, if it can.
-    under: the case without which the service does not take this step.
-    is_also_at_work: a case of the start whose cell has another one, at work.
-    other_errors: the same case with each further error of its class.
-    needs_each_error: clients tell those errors apart. Otherwise the next is tried only after an exit.
-    is_always_quick: `--quick` takes it on top of its budget.
+    what: a description of the fault, as a part of a sentence.
+    fallback: a run with a less specific trigger, which is tried if the fault of `run` never hits.
+    is_required: the service does its work with this step, so the sweep cannot be VALID if the fault never hits.
+    is_slow: the fault outlasts the clients' timeouts, during which they keep retrying.
+    can_provoke: if the fault makes the service send new requests, the sweep's second round may fail those too.
+    never: the value of `--never` that leaves this case out, if there is one.
+    under: the case whose fault makes the service take this step. Its fault is injected first.
+    is_also_at_work: this case fails a request at the service's start, and another case fails the same request during
+        normal work. Both share a cell of the results, so this one has its phase in its name.
+    other_errors: copies of this case for the other error codes of the same class, such as the retriable ones.
+    needs_each_error: all of `other_errors` are run, because clients treat them differently. Otherwise the next is run
+        only if the process has exited at the previous one.
+    is_always_quick: `--quick` runs this case even beyond its budget.
     """
 
     row: Row

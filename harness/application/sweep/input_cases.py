@@ -103,13 +103,13 @@ def _new_partition(declared: "InputCase", swept: SweptService, feed: Feed) -> It
 class InputCase:
     """One kind of unusual input that a sweep tries, such as a tombstone or an aborted record.
 
-    what: ends a sentence that begins with the topic.
-    written, right: its row of the manual.
-    may_count: the record may count in an aggregation, also for other keys than its own.
-    lacks_key: a compacted topic would refuse it.
-    suffix: tells it from another case with the same input.
-    part_of: another name with which `--never` rules it out.
-    cases: yields its cases for a service and a feed.
+    what: describes the input, as the rest of a sentence that begins with the topic's name.
+    written, right: the manual's texts on what is written, and on what a correct service does with it.
+    may_count: a correct service may include the record in an aggregation, also for other keys than its own.
+    lacks_key: the record has no key, so a compacted topic would refuse it.
+    suffix: added to the case's name if another case has the same input.
+    part_of: a further value of `--never` that leaves this input out.
+    cases: yields the sweep's cases with this input, for one service and one feed.
     """
 
     unusual: InputMutation

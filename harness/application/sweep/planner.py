@@ -195,7 +195,7 @@ class SweepPlanner:
     def _is_at_start(self, request: Request) -> bool:
         """Whether a service sends this request before its first input.
 
-        Polling does not count: its code stays the same.
+        The requests of a consumer's poll loop do not count, because the same code handles them at the start and later.
         """
         instances = self._plan.deployment.numbers_of(request.service)
         tallies = (

@@ -30,7 +30,7 @@ def within_budget(cases: Sequence[SweepCase], hints: Sequence[Hint], budget: int
 def _has_neighbour(case: SweepCase) -> bool:
     """Whether `--quick` can do without this case, because another tests nearly the same.
 
-    A kill before a step leaves nearly the same state as one after the step before.
+    Killing a service just before one request leaves nearly the same state as killing it just after the previous one.
     """
     return case.column == "kill-before"
 

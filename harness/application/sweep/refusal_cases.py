@@ -75,8 +75,8 @@ def blocked_output(swept: SweptService, request: Request, write: StepFault) -> I
 def commit_at_revoke(swept: SweptService, request: Request, commit: StepFault) -> Iterator[SweepCase]:
     """Yield the case in which commits fail from the start of a classic group's rebalance until the service rejoins.
 
-    The handler for revoked partitions runs in that time. A single error could hit a usual commit before it, or one
-    after the rebalance.
+    The aim is the commit in the service's handler for revoked partitions. All commits in that period fail, because a
+    single error might hit an ordinary commit before or after the handler instead.
     """
     instances, hosts = swept.deployment.numbers_of(swept.name), swept.hosts()
     sent = (

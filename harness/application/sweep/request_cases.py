@@ -171,8 +171,8 @@ def under(
 ) -> Iterator[SweepCase]:
     """Yield the cases that fail a request which the service sends only after the fault of another case.
 
-    is_dead_letter: it sets input aside, which is as important as the usual output.
-    keepers: the places in which that case has set its bad record aside.
+    is_dead_letter: the request writes a dead letter. That is as important to test as the usual output.
+    keepers: the topics, tables and files in which the malformed record ended up in the case `cause`.
     """
     hosts = swept.hosts(cause.run.instances)
     run = cause.run

@@ -44,10 +44,10 @@ KILL = Fault("kill", duration="200ms")
 class StepFault(NamedTuple):
     """One way to fail a request or call of a service, such as a lost response: a column of the sweep's results.
 
-    fault: without its trigger.
-    point: the one at which it begins.
-    instances: the fewest that it needs.
-    refuses: the class of the error, if each attempt gets one for long and has no effect.
+    fault: the fault, still without its trigger.
+    point: the failpoint that is to trigger it.
+    instances: the fewest instances of the service that the run needs.
+    refuses: the class of the error, if the fault keeps refusing the request and its retries; otherwise None.
     other_errors, needs_each_error: as those of a `SweepCase`.
     """
 
@@ -107,7 +107,8 @@ class SweptService:
     def keeps_position(self) -> bool:
         """Whether the service must resume where it was after a kill.
 
-        Otherwise it begins again, and nothing says what it may then write.
+        It must if it commits offsets, or has an output that is checked. Any other service may read its input from the
+        start again, and nothing defines which output is correct then.
         """
         return bool(self.deployment.expected.pipelines or self.reference.has_effects or self.times_of("committed"))
 

@@ -44,11 +44,12 @@ def watching_assertions(
 ) -> Iterator[None]:
     """Report the assertions that fail, since frameworks such as FastStream catch what handlers raise.
 
-    An `assert` of a test module is reported as it fails, and any other if it is logged or ends a thread. One is left
-    alone if a function on its stack names AssertionError, as a retry does.
-    outermost: the end of that stack.
-    test: an `assert` that this function reaches by plain calls is left alone too, because it gets the exception. A
-        test's coroutine that has an `assert` is reported if it is never awaited.
+    An `assert` in a test module is reported at the moment when it fails. One in another module is reported if its error
+    is logged or ends a thread. A test's coroutine that has an `assert` is reported if it is never awaited. Nothing is
+    reported if a calling function mentions AssertionError, as a retry loop does, because it expects the error.
+    outermost: the function at which that search among the callers stops.
+    test: the test function. An `assert` that it reaches through ordinary calls, and not through the event loop, is not
+        reported either, because the test gets the exception itself.
     """
     python: Any = warnings
     warn_unawaited = python._warn_unawaited_coroutine

@@ -72,7 +72,7 @@ def _earliest_us(*pair: OutputLine | Input | Event | None) -> int:
 def _in_lines(before: Sequence[OutputLine], now: Sequence[OutputLine]) -> Iterator[tuple[int, str]]:
     """Yield the first printed line in which two runs differ.
 
-    Only the last lines of each run are kept, so those before both begin are left out.
+    Only the last lines of a run are kept. So the comparison starts at the time from which both runs have all lines.
     """
     begin_us = max((lines[0].time_us for lines in (before, now) if len(lines) >= MOST_LINES), default=-1)
     before, now = (

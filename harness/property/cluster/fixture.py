@@ -121,9 +121,10 @@ class ClusterRun:
         return list(dict.fromkeys(broken))
 
     def _look_at_part(self, shows_verdict: bool) -> None:
-        """Decide whether a test that reads the run's events or rules has thereby looked at the verdict.
+        """Note that the test has read the run's events or rules, which may count as having read its verdict.
 
-        It has if they show why the run is not valid, or if a Hypothesis example is UNKNOWN only by chance.
+        A test fails if it never reads the verdict of a run that is not valid. This read is enough if it reveals why the
+        run is not valid (`shows_verdict`), or if the run is a Hypothesis example that is UNKNOWN only by chance.
         """
         self._watch_for_failure()
         is_by_luck = not self._rules and is_by_chance(self._result.gaps, (*OF_GENERATED_EXAMPLES, GapKind.FAULT_MISSED))
@@ -409,7 +410,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
 
 
 def _has_tested_changes(spec: RunSpec) -> bool:
-    """Return whether the spec has changes, and each has run in an earlier run of this test."""
+    """Return whether plugins change the model, and an earlier run of this test has executed each of their changes."""
     subjects = [change_words(change) for change in change_names(spec.plugins)]
     return (
         context.examples is not None

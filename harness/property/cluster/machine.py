@@ -62,7 +62,11 @@ _Step = TypeVar("_Step", bound=Callable[..., Any])
 
 
 def _as_rule(step: _Step, **strategies: Any) -> _Step:
-    """Return a step as a rule. Only a direct call gets the step's result, because Hypothesis refuses one."""
+    """Turn a method of `ClusterSteps` into a rule of a Hypothesis state machine.
+
+    Hypothesis does not allow such a rule to return a value, so it calls a wrapper that drops the result. The user's own
+    code still gets the result when it calls the method.
+    """
 
     @wraps(step)
     def without_result(*arguments: Any, **named: Any) -> None:

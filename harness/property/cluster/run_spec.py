@@ -117,7 +117,10 @@ def _on_generated_cluster(
 
 
 def _as_part_of(run: CampaignRun, spec: RunSpec, workload: Workload | None) -> RunSpec | None:
-    """Return the campaign's run with only the spec's faults and these operations; None if the test has added any."""
+    """Return the spec of a campaign's run, reduced to the faults of `spec` and the operations of `workload`.
+
+    Returns None if the test has added faults or operations of its own, so that the example is no part of that run.
+    """
     load = [operation.to_data() for operation in run.load]
     if (
         not _is_generated(spec.schedule)

@@ -141,7 +141,11 @@ class ClusterSteps:
         self._pass(STEP_US)
 
     def _add_to(self, execution: Execution, operation: Op) -> None:
-        """Give a running simulation an operation, or drop the simulation if only a new one can have that."""
+        """Add an operation to the running simulation.
+
+        If that would differ from a run that had the operation from the start, discard the simulation instead. It is
+        rebuilt from all steps when the test next looks at the cluster.
+        """
         client = execution.cluster.clients[operation.client]
         needs_store = not execution.cluster.stores and uses_tiered_topics(self._base.with_operations([operation]))
         # With late timers, the start of an operation depends on when the client began to wait for it.
@@ -341,7 +345,10 @@ class ClusterSteps:
         return spec.with_operations(framed_from(_CREATED_US, self._operations, self.topics, spec))
 
     def _warn_if_seen_otherwise(self, checked: Sequence[Event]) -> None:
-        """Warn if the test has looked at another past than the checked run has. Only faults' durations may differ."""
+        """Warn if the history that the test saw between its steps differs from that of the final, checked run.
+
+        Fault events may differ, because a fault's duration is not known until the test ends it.
+        """
         pairs = (pair for history in self._seen_histories for pair in zip(history, checked, strict=False))
         first = next((seen for seen, event in pairs if seen != event and not seen.type == event.type == FAULT), None)
         if first is not None:

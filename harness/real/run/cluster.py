@@ -111,7 +111,10 @@ class RealCluster:
         self.record_exits()
 
     def has_recovered(self) -> bool:
-        """Return whether the servers are back after the heal, as far as the clients' success does not show it."""
+        """Return whether the servers have recovered after the heal.
+
+        A subclass overrides this if successful client operations are not enough to show that.
+        """
         return True
 
     def read_final_state(self) -> None:

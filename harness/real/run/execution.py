@@ -87,7 +87,7 @@ class Prolonging(Protocol):
 
     @property
     def delays_heal(self) -> bool:
-        """Whether the recovery cannot begin yet. That must end by itself."""
+        """Whether the heal must wait for this work. This must become False eventually."""
 
 
 def execute(

@@ -209,7 +209,10 @@ class ZooKeeperSession:
         return _Answer(stat)
 
     def _own(self) -> dict[str, int]:
-        """Return the session id as an epoch, unless the session is lost: kazoo then opens a new one by itself."""
+        """Return the session id in the form of an event's epochs: {"session": id}.
+
+        Returns {} once the session is lost, because kazoo then opens a new one by itself, which has another id.
+        """
         return {} if self.id is None or self.lost.is_set() else {"session": self.id}
 
     def _note(

@@ -46,7 +46,10 @@ def install(can_simulate_sqlite: bool) -> None:
 
 
 def refuse_open_connections() -> None:
-    """In a fork, refuse to send on the connections that it has inherited. A pair of sockets has no address."""
+    """Make a fork refuse to send on the real connections that it has inherited.
+
+    The sockets of a `socketpair` stay usable. They are recognised by having no peer address.
+    """
 
     def watched(send: Callable[..., Any]) -> Callable[..., Any]:
         def sending(sock: socket.socket, *given: Any) -> Any:

@@ -39,7 +39,10 @@ class _CFunction(ctypes.Structure):
 
 
 def redirect(builtin: Any, replacement: Callable[..., Any]) -> None:
-    """Make every call of a built-in function call the replacement. It becomes `PyObject_Call`, bound to that."""
+    """Make every call of a built-in function call the replacement, also through references that exist already.
+
+    The function's C pointer is set to `PyObject_Call`, and its `self` to the replacement.
+    """
     fields, call = _fields_of(builtin), ctypes.cast(ctypes.pythonapi.PyObject_Call, ctypes.c_void_p)
     definition = _Definition(builtin.__name__.encode(), call, _METH_VARARGS_AND_KEYWORDS, None)
     for kept in (definition, replacement):

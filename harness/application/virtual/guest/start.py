@@ -110,7 +110,10 @@ def _announce_exec(execute: Callable[..., Any], *given: Any, **named: Any) -> No
 
 
 class _Unclosed(socket.socket):
-    """A socket that only the kernel closes, because the simulation takes its end for the end of the process."""
+    """A socket that Python's garbage collection does not close, so it stays open until the process has exited.
+
+    The simulation takes the closing of this socket as the sign that the process has ended.
+    """
 
     def __del__(self) -> None:
         self.detach()

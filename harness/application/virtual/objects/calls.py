@@ -63,7 +63,8 @@ class Calls:
     def _record_logs(self, caplog: logging.Handler) -> None:
         """Record the log records that would reach pytest's `caplog`.
 
-        The handler has left the root logger, where it would keep `logging.basicConfig` from adding one.
+        In the fork, the handler of `caplog` was removed from the root logger, because `logging.basicConfig` does
+        nothing if that logger has a handler. So `Logger.callHandlers` is wrapped to see the records.
         """
         call_handlers, emit = logging.Logger.callHandlers, caplog.emit
 

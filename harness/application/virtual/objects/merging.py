@@ -53,7 +53,8 @@ class MergeResult:
 
     problems: why the test would not see what has happened.
     warnings: why it might not.
-    unheard: what cannot reach pytest, Hypothesis or a plugin. It is the reason for a failure, whatever the run says.
+    unheard: a sentence for each thing that the coroutine told pytest, Hypothesis or a plugin, and that cannot be passed
+        on from a fork. Any of them fails the test, whatever the run's verdict is.
     undo_before_run: each resets an object that another run could not use as it is.
     undo_after_test: each resets a change of the application's state.
     """
@@ -295,7 +296,8 @@ def _undo_entries(owner: Any, part: Entries, before: dict[Any, Any], after: dict
 def _combined(owner: Any, part: Entries, before: Any, values: Sequence[Any]) -> Any:
     """Merge the values that several forked processes have assigned to one key.
 
-    Equal numbers do not agree: after `count += 1` in two processes, both have 1.
+    Values that conflict give an `Unavailable`. Even equal numbers conflict: after `count += 1` in two processes, both
+    have 1, but the test would expect 2.
     """
     first, kinds = values[0], {type(value) for value in values}
     if type(before) is Unavailable and kinds <= {int, float}:
@@ -315,7 +317,11 @@ def _combined(owner: Any, part: Entries, before: Any, values: Sequence[Any]) -> 
 
 
 def _agree(first: Any, before: Any, value: Any) -> bool:
-    """Whether two processes have assigned the same value, which cannot come from each adding to the old one."""
+    """Whether two processes have assigned the same value, so that the test can simply get that value.
+
+    This is False for numbers, and for a string that extends the old value (`before`). Each process may have used `+=`,
+    and then both additions should count.
+    """
     if type(value) is not type(first):
         return False
     if issubclass(type(value), str | bytes):  # `isinstance` would believe an `Unavailable`

@@ -67,7 +67,10 @@ def own_modules() -> list[dict[str, Any]]:
 
 
 def plugin_modules(plugins: Iterable[object]) -> list[dict[str, Any]]:
-    """Return the globals of these plugins of pytest. Of a library that has a plugin too, take only that part."""
+    """Return the globals of the modules of these pytest plugins.
+
+    A package with "pytest" in its name is taken whole. Of any other package, only the plugin's own module is taken.
+    """
     names = {plugin.__name__ if type(plugin) is ModuleType else type(plugin).__module__ for plugin in plugins}
     names = {name for name in names if is_installed(name)}
     packages = {package for name in names if "pytest" in (package := name.partition(".")[0])}

@@ -68,8 +68,8 @@ class ForkReport:
     lost: the ids of opaque objects that have changed.
     unobserved: the ids of opaque objects that may have changed.
     actions: what the test's process must repeat.
-    unheard: what it has told the test's libraries in vain, a sentence each.
-    modules: the user's that it has imported.
+    unheard: a sentence for each use of pytest, Hypothesis or unittest that cannot be passed on to the test.
+    modules: the user's modules that the fork has imported.
     covered: what coverage.py has measured.
     """
 
@@ -176,7 +176,12 @@ class _Recorder:
         return report
 
     def _listed(self, key: tuple[int, int], before: list[Any], now: list[Any]) -> Change | None:
-        """Return how a sequence has changed. An appended item gets the time at which the list grew beyond its index."""
+        """Return how a sequence has changed: `Appended` if it has only grown, else `Replaced`; None if unchanged.
+
+        Appended items need their virtual times, so that those of several forks can be merged in order. Single appends
+        are not observed, but `_growth` has samples of (length, time). An item gets the time of the first sample in
+        which the list was long enough to contain it, or else the current time.
+        """
         if len(now) < len(before) or not all(map(_is_same, before, now)):
             return Replaced(now)
         growth = [*self._growth.get(key, ()), (sys.maxsize, scheduler.now_us)]
@@ -209,7 +214,8 @@ def _is_same(value: Any, other: Any) -> bool:
 def _assigned(before: list[tuple[Any, Any]], now: list[tuple[Any, Any]], part: Entries) -> Assigned | None:
     """Return the keys that were set or deleted between two readings of an object, or None.
 
-    Compare by identity, because `__eq__` and `__hash__` are the user's code. An import is no change.
+    Compare by identity, because `__eq__` and `__hash__` are the user's code. Values that are modules are ignored,
+    because they only come from an `import`.
     """
     if len(before) == len(now) and all(map(operator.is_, itertools.chain(*before), itertools.chain(*now))):
         return None

@@ -55,7 +55,10 @@ class Unavailable:
     __class__ = property(lambda self: self._fencepost_kind or Unavailable)
 
     def __hash__(self) -> int:
-        """Allow hashing only while changes are copied back. In the test's own set, equal values would differ."""
+        """Allow hashing only by the code that copies changes back. If the test hashes this placeholder, it fails.
+
+        The placeholders of two equal values have different hashes, so a set of them would give the test a wrong answer.
+        """
         __tracebackhide__ = True
         ours = [module for module in frames.calling_modules() if module.startswith(str(__package__))]
         if ours == [__name__]:  # only this method
@@ -96,7 +99,7 @@ def route_to(value: Any, objects: Inventory) -> tuple[Any, ...] | None:
 class _Exact(pickle.Pickler):
     """A pickler that sends objects from before the fork by reference, and raises if it cannot send a value.
 
-    copied: is pickled although it is known.
+    copied: an object whose content is pickled even if it existed before the fork.
     """
 
     def __init__(self, objects: Inventory, copied: Any = None) -> None:
@@ -156,8 +159,9 @@ class _Lenient(_Exact):
     def _recipe(self, value: Any) -> Any:
         """Return how to pickle an instance: a reduce tuple, NotImplemented for the usual way, or None if impossible.
 
-        The user's object may have unavailable attributes. That of a library comes whole or not at all, which a test
-        round trip decides. An exception that fails the test is rebuilt without its constructor.
+        In an object of the user, single attributes may become `Unavailable`. A library's object is sent whole or not at
+        all, depending on whether a trial of pickling and unpickling it succeeds. An exception for which that trial
+        fails is rebuilt without its constructor.
         """
         kind = type(value)
         if kind.__module__.startswith(str(__package__)):

@@ -118,7 +118,10 @@ class Application:
         return operation.latest_us is not None and self._clock.now_us > operation.latest_us
 
     def _transform_until_output(self, operation: Op, after_us: int) -> None:
-        """Repeat a worker's transaction until any worker has committed an output after that time, or `latest_us`."""
+        """Repeat a consume-transform-produce transaction until some client has committed one after `after_us`.
+
+        Give up at the operation's `latest_us`, at an error that no retry can cure, or when the run is stopped.
+        """
         while not self._is_too_late(operation) and not any(
             isinstance(event, Txn) and event.type == OK and event.inputs and event.time_us > after_us
             for event in reversed(self._recorder.events)

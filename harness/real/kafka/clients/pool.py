@@ -225,7 +225,10 @@ class KafkaClients:
             self._afterwards()
 
     def _run_until_healed(self, application: Application, operations: Operations) -> Operations:
-        """Run the operations of the fault period, and repeat their load. Return the others, with their new times."""
+        """Run a client's operations up to the heal. Return the remaining ones, postponed by as much as the heal was.
+
+        An upgrade can postpone the heal. The client then repeats its ordinary operations, so that the load goes on.
+        """
         times = self._times
         early = [operation for operation in operations if operation.at_us < times.heal_us]
         application.run_all(early)

@@ -54,8 +54,8 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
     """Adapt the generated operations to real clients.
 
     A produce sends one record, so that a refusal of it is definite. The final writes and reads are retried until
-    they are answered (`insist`). A client that has fallen behind skips load, but no test of a service. At the end,
-    settings and topics are read back.
+    they are answered (`insist`). A client that has fallen behind its timetable skips ordinary operations, but not those
+    that test whether the cluster has recovered. At the end, settings and topics are read back.
     """
     done: Operations = []
     for operation in workload:

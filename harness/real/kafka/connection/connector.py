@@ -66,11 +66,18 @@ class Connector:
 
     @property
     def suits_librdkafka(self) -> bool:
-        """Whether librdkafka is installed, and can be as safe as the user has asked."""
+        """Whether librdkafka is installed, and can obey the user's TLS settings.
+
+        It cannot turn TLS 1.2 off, so it is not used if those settings forbid that version.
+        """
         return find_spec("confluent_kafka") is not None and allows_tls_1_2(self.security)
 
     def patient(self) -> "Connector":
-        """Return a copy whose requests wait longer than a broker waits for the controller before it retries."""
+        """Return a copy that has default.api.timeout.ms as its request timeout, for an operator's admin requests.
+
+        A broker forwards such a request to the controller, and retries if it gets no answer in time. The longer timeout
+        lets the client wait for that retry.
+        """
         patient = copy(self)
         patient._request_timeout_ms = self.clients.default_api_timeout_us // 1_000
         return patient
@@ -80,7 +87,10 @@ class Connector:
         return KafkaAdminClient(**self._common, request_timeout_ms=self._request_timeout_ms)
 
     def producer(self, acks: int, idempotent: bool) -> KafkaProducer:
-        """Return a producer that does not wait to fill a batch. Only without idempotence does the library pipeline."""
+        """Return a producer with linger.ms=0, unless the user has set that.
+
+        kafka-python allows an idempotent producer only one request in flight. Any other producer gets five.
+        """
         producers = self.producers
         producer = KafkaProducer(
             **{

@@ -126,7 +126,10 @@ class RollingUpgrade:
         return are_up and not observer.under_replicated
 
     def _shut_down(self, node: int) -> None:
-        """Wait until the node's process is gone. The end of a fault may start the next one, with the new release."""
+        """Shut a node down for its upgrade, and wait until its old process is gone.
+
+        A fault that ends meanwhile may already restart the node. That is fine, because it then has the new release.
+        """
         cluster = self._cluster
         cluster.class_paths[node] = self._class_path
         if cluster.on_zookeeper:

@@ -123,7 +123,10 @@ class ObservedCluster(RealCluster):
         return {"active-controller": active, "raft-leader": active}
 
     def serving_broker(self) -> int | None:
-        """Return a broker that runs and answers. In ZooKeeper mode it is the controller, because no other forwards."""
+        """Return a broker that can take admin requests because it runs and answers, or None.
+
+        In ZooKeeper mode only the controller qualifies, because other brokers do not forward such requests.
+        """
         brokers = [broker for broker in self.brokers if not self.zookeepers or broker == self.observer.controller]
         return next((broker for broker in brokers if self.is_working(broker) and self.observer.answers(broker)), None)
 

@@ -114,9 +114,10 @@ class Member:
         )
 
     def _commit_before_revoking(self, consumer: Any, partitions: list[str]) -> bool:
-        """With auto-commit, commit the positions and wait, as Java does. Return whether the commit is surely the last.
+        """With auto-commit, commit the positions of revoked partitions synchronously, as Java's client does.
 
-        That is not sure after a connection has failed, because an earlier commit may still be on its way.
+        Return True if that has succeeded, and no earlier commit can still overwrite it. After a failed connection, an
+        earlier commit may still be on its way.
         """
         offsets = {partition: self._positions[partition] for partition in partitions if partition in self._positions}
         if not offsets or not self._commits_automatically:
