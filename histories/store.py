@@ -221,7 +221,10 @@ def _has_server_logs(directory: Path) -> bool:
 
 
 def _is_run_file(path: Path) -> bool:
-    """Return whether a file has the content that its name has in a run. An empty file counts, and a link does not."""
+    """Return whether Fencepost wrote this file, because it begins as a run's file of that name does.
+
+    An empty file counts as Fencepost's, and a symbolic link never does.
+    """
     if path.is_symlink() or not path.is_file():
         return False
     try:

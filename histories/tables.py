@@ -95,7 +95,10 @@ class CallTable(Sequence[Call]):
 
 
 class EventTable:
-    """The events of any history. From the first one that the C part cannot hold, they stay objects."""
+    """Stores the events of a history compactly in the C extension, if that is available.
+
+    If the extension cannot store an event, that event and all later ones are kept as Python objects.
+    """
 
     def __init__(self) -> None:
         extension = compiled.extension()

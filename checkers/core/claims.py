@@ -158,11 +158,13 @@ class Claim:
     kind, subject: as in `ClaimId`.
     rules: the checks of each rule that it rests on, by the rule's name.
     confirmed, refuted: its comparisons and violations that belong to no rule, such as that a fault was injected.
-    waivers: what was left out of it besides the checks of rules, by the name of the reason.
+    waivers: by the name of a reason, how many things were left unchecked for it. Skipped checks of a rule are in
+        `rules` instead.
     counts: how hard it was tested, such as the number of elections.
     gaps: why it is open.
-    covers, limits: what of the user's program it is about, and what it says nothing about, a phrase each.
-    losses: the `EXPECTED_LOSSES` of its counts, by the name of the reason.
+    covers, limits: phrases for the result's lines `checked` and `not checked`, which say which parts of the user's
+        program were tested.
+    losses: the number of losses by design, by the name of their reason.
     """
 
     kind: ClaimKind

@@ -47,7 +47,7 @@ class Conclusion:
         """Conclude from the claims.
 
         idle_checkers: the number of checkers that had nothing to check.
-        told: the gaps to tell, if not those of all claims.
+        told: the gaps to show to the user. By default they are chosen from the gaps of the claims.
         """
         verdict = verdict_of(claims)
         gaps = list(told) or _root_causes([gap for claim in claims for gap in claim.gaps], verdict)

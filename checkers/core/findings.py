@@ -68,8 +68,8 @@ class LossByDesign:
 class Result:
     """The result of one checker for one history.
 
-    violations, excused: the first of its findings, with their messages.
-    claims: its part in each claim that it works on. All its counts are there.
+    violations, excused: the first few violations and losses by design, with their messages.
+    claims: this checker's contribution to each claim. They have the full counts of its checks and findings.
     is_applicable: the history has the observations that it needs.
     crashed: it raised an exception, so its violations are listed but do not count.
     outcomes: what became of the inputs of an application.

@@ -143,7 +143,10 @@ def _extended(end: _DeadEnd, model: PartModel) -> _DeadEnd:
 
 
 def _with_reasons(end: _DeadEnd, model: PartModel) -> LegalOrder | None:
-    """Return the order, or None if it is no dead end, because the search was stopped before it went on."""
+    """Return the order, with the reason why each pending operation cannot continue it.
+
+    Return None if it can be continued after all, which happens when the search was stopped early.
+    """
     if (refusal := _refusal(model, end.state, end.failing)) is None:
         return None
     remaining = [(end.failing, refusal)]

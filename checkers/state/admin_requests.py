@@ -29,11 +29,11 @@ class AdminRequest:
     """An administrator's request, or the attempts that are left of one.
 
     invoked: the index of its invocation.
-    invoked_us: the time of that.
+    invoked_us: the time of its invocation.
     completed: the index of its completion; None while it is open.
-    outcome: the type of that.
+    outcome: OK, FAIL or INFO; None while it is open.
     topic_id: the topic that its response names.
-    is_leftover: it stands for the unanswered attempts of a request that has succeeded otherwise.
+    is_leftover: a retry of the request has succeeded, and this object stands for its earlier, unanswered attempts.
     attempts: how many of the client's attempts had no definite answer.
     resends: how often a broker may have forwarded one of them again.
     removed: the ids of the topics whose removal it explains.
@@ -111,9 +111,11 @@ class AdminRequests(EventRouter):
         return len(request.removed) >= attempts + sum(map(self._may_keep_mark, request.removed))
 
     def forwarded(self, operation: str, invoked: int, attempts: int) -> Unanswered:
-        """Return a request for the controller, with the attempts of its client and those that brokers have added.
+        """Return how often a request that brokers forward to the controller can still take effect.
 
-        Only the resend of a deletion names its subject, so each later resend of the operation counts.
+        That is the client's unanswered `attempts`, plus each time that a broker may have sent it again. Except for
+        deletions, the history does not say which request a broker resent. So all resends of this kind of operation
+        after the event `invoked` count.
         """
         resends = sum(resend.operation == operation and resend.index > invoked for resend in self._resends)
         return Unanswered(invoked, attempts + resends if self._has_all_attempts else None)

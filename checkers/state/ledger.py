@@ -145,8 +145,9 @@ class Ledger(ReplicaState):
     def required_isr_size(self, partition: PartitionLedger, leader: LeaderView) -> int:
         """Return the ISR size that the leader needs to commit records.
 
-        The lowest min.insync.replicas that it can hold counts; its own word only if the history has no other. The
-        number of replicas caps it, and the leader may not know that a reassignment has added some.
+        That is min.insync.replicas, capped by the number of replicas. A change of either takes time to reach the
+        leader, so the lowest value that it can know counts. The value that the leader itself reports is used if the
+        history does not show the setting.
         """
         possible = self._settings.numbers(leader.node, partition.name, MIN_ISR)
         is_known = possible and partition.topic_id in self.view.created

@@ -116,10 +116,10 @@ class MetadataBranches(EventRouter):
         return [[] if digest is None else _branch(self._batches[digest]) for digest in digests]
 
     def spares(self, key: str | None, since: int) -> bool:
-        """Whether no forgotten metadata can explain a finding about `key` whose first event has the index `since`.
+        """Whether a finding about `key` is certainly unrelated to any metadata that the quorum has lost.
 
-        That needs all nodes to agree again. After a fork, the key must be a topic that no forgotten record names, or
-        one of its partitions.
+        `since` is the index of the finding's first event. All nodes must have agreed on the metadata again before it.
+        If the log has forked, `key` must also be a topic that no lost record names, or a partition of such a topic.
         """
         if self.agreed is None or since <= self.agreed.index:
             return False

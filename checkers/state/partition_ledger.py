@@ -292,7 +292,11 @@ class PartitionLedger:
         return next((fork for fork in self.forks if offset in fork.offsets), None)
 
     def fork_behind(self, entry: LogEntry, entries: Sequence[LogEntry]) -> Fork | None:
-        """Return the fork that explains why a log does not hold an entry: it has another record there, or a copy."""
+        """Return the `Fork` that explains why the log `entries` does not hold this entry, or None.
+
+        Either the entry's offset lies in the fork, where replicas may differ. Or the log has the same record after a
+        fork, which makes it a different `LogEntry` object.
+        """
         if not self.forks:
             return None
         if entry.offset < len(entries) and entries[entry.offset].is_like(entry):

@@ -115,13 +115,14 @@ class ReplicaLog:
     hosted: the broker currently has the replica.
     deleted: the broker has deleted it at least once.
     faults: all disk faults, oldest first.
-    outstanding: those whose offsets the log has not reached again.
+    outstanding: the disk faults after which the log has not yet grown back to its former end.
     start: the log start offset. The replica's producers and transactions still reflect the entries below it.
-    local_start: where it is above `start`, the replica leaves the entries between them to tiered storage.
+    local_start: the local log start offset. The entries from `start` up to it are only in tiered storage.
     absent: the offsets whose records compaction has removed, or that the replica has skipped. `entries` still has them.
-    removed: offset -> the entry that was last absent there, or below the start. Followers skip these, perhaps after a
-        later truncation.
-    cuts: the end offset after each loss of entries. removals: how often an offset has become absent.
+    removed: offset -> the last entry that compaction or retention removed there. It is kept even after a truncation, to
+        fill in the log of a follower that skips this offset.
+    cuts: the log's end offset after each truncation or loss of entries.
+    removals: how many times an offset was added to `absent`.
     durable: what a power loss must not take (see `syncs`).
     """
 
@@ -150,7 +151,10 @@ class ReplicaLog:
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
     def has_copy(self, entry: LogEntry) -> bool:
-        """Whether the log has the entry's record, even behind other records: logs can fork within one epoch."""
+        """Whether the log has the same record at the entry's offset and epoch.
+
+        Unlike for `holds`, the records before it may differ.
+        """
         copies = self.entries[entry.offset : entry.offset + 1]
         return any((copy.record, copy.epoch) == (entry.record, entry.epoch) for copy in copies)
 

@@ -314,7 +314,11 @@ def _note_refetched(log: ReplicaLog) -> None:
 
 
 def _skip_removed(partition: PartitionLedger, log: ReplicaLog, end: int, leader: ReplicaLog) -> None:
-    """Extend a follower's log up to `end` with the entries that its leader has removed, as far as there are such."""
+    """Fill the gap in a follower's log up to `end`, where its leader has removed the records.
+
+    The follower never fetches those records. They are added and marked as absent, so that the two logs still compare as
+    equal. This stops at the first offset that the leader has not removed.
+    """
     while log.end < end and (skipped := leader.removed.get(log.end)) is not None:
         log.entries.append((log.entries[-1] if log.entries else partition.root).child(skipped.epoch, skipped.record))
         log.note_absent(skipped.offset)

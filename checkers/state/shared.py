@@ -107,7 +107,10 @@ class SharedState:
         return False
 
     def may_keep_mark(self, topic_id: str) -> bool:
-        """Whether the request that has removed this topic can still remove the next one of its name, in ZooKeeper."""
+        """Whether the deletion of this topic can still remove a later topic of the same name.
+
+        In ZooKeeper mode it can, if its znode in /admin/delete_topics (the *mark*) remains or is created again.
+        """
         metadata = self.metadata
         lifetime = range(metadata.created[topic_id], metadata.removed[topic_id].event)
         return self._has_zookeeper and may_keep_mark(self.timeline, metadata.name_of(topic_id), topic_id, lifetime)

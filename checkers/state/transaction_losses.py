@@ -25,7 +25,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 
 
 class Position(NamedTuple):
-    """An input of a pipeline's group.
+    """An input record that a consume-transform-produce group has skipped or repeated.
 
     passed_by: the index of the event by which the group had wrongly passed the input, or gone back to it.
     repeated_at: if it went back, the index at which the transaction that repeated the input began; NEVER if none has.
@@ -41,10 +41,11 @@ class Position(NamedTuple):
 class FindingBasis(NamedTuple):
     """The logs, transactional ids and events that a finding depends on. A place is a partition or a whole topic.
 
-    places: the logs in which the records and markers of `ids` matter. Their coordinators' logs always do.
-    ids: transactional id -> the index of the event from which nothing that is written for it matters.
-    offset: (partition, offset) of one more record that matters.
-    position: an input at which a group's position matters.
+    places: the partitions or topics in which a lost record or marker of `ids` can explain the finding. A loss in their
+        coordinators' logs always can.
+    ids: each transactional id involved -> the index of an event. Only what was written for it before that counts.
+    offset: the (partition, offset) of a further record whose loss can explain the finding.
+    position: the input record that a group has skipped or repeated, if the finding is about one.
     since: the index of the earliest event that the finding rests on.
     shown_by: the index of the event by which the damage was done. A later loss is not its cause.
     """

@@ -32,9 +32,10 @@ def is_answered(events: EventIndex, offset: int) -> bool:
 
 
 def is_cleaned_up(timeline: Timeline, topic_id: str) -> bool:
-    """Whether the controller that has removed a topic is known to have deleted its settings and its mark too.
+    """Whether the controller that has removed a topic is known to have finished cleaning up after it.
 
-    In ZooKeeper these are further writes, which go by the topic's name. The controller then lists the marks again.
+    In ZooKeeper mode, it deletes the topic's settings and its znode in /admin/delete_topics in further writes. These go
+    by name, so they could hit a new topic. They are done once the controller lists /admin/delete_topics again.
     """
     removal = _removal_by_controller(timeline, topic_id)
     if not timeline.header.zookeepers or (removal is not None and removal.node in timeline.quorum):

@@ -21,13 +21,13 @@ from fencepost.histories.vocabulary.declaration import Declared
 
 
 class Trace(NamedTuple):
-    """An event that cannot have happened without others.
+    """A rule of completeness: a history with one kind of event must also have certain other kinds.
 
-    cause: its class; of an operation, only the `ok` counts.
-    effects: the history must have an event of each of these classes.
-    when: only the causes that it accepts count.
-    modes: the modes in which this is so; empty for all.
-    unless: says whether the history has something else that can stand for the effects.
+    cause: the class of the event that triggers the rule. For an operation, only an `ok` does.
+    effects: the history must then have an event of each of these classes.
+    when: a further condition on the triggering event.
+    modes: the cluster modes in which the rule applies; empty for all.
+    unless: returns whether the history has other events that can replace `effects`.
     """
 
     cause: type[Declared]

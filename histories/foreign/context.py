@@ -15,7 +15,7 @@ WATCH_FILES = "files of watches"
 
 
 class ReadGapKind(Enum):
-    """What a gap of the reading is about. A check withdraws the kinds that do not concern it."""
+    """The kind of a gap that arose while a history was read. A model can discard the kinds that do not affect it."""
 
     #: The real-time order of the operations is not known. Some models do not need it.
     REAL_TIME = auto()
@@ -56,7 +56,7 @@ class ReadContext:
     notes: messages for the user about how the history was interpreted.
     left_out: counts of things that were skipped because they prove nothing. The keys are plural nouns.
     kinds_and_gaps: each of `gaps` with its kind.
-    doubts: the verdict holds only if it is the same with their other meanings.
+    doubts: the functions whose results are ambiguous. The verdict stands only if each possible meaning gives the same.
     negative_answers: the user's option of that name, or None.
     has_negative_answers: the model got an answer that `negative_answers=ignore` would leave out.
     usual_model: the model for which the format is made, if there is one.
@@ -65,11 +65,13 @@ class ReadContext:
     time_notation: how the times are written (see `time_values`). It may stay None if they are whole numbers.
     time_scale: the factor that makes all times whole numbers, once it is known.
     time_like_fields, probable_process: the unread fields that look like a time, and the one that looks like a process.
-    watch_events: those of a report of etcd.
+    watch_events: the changes that watches have seen, if the history is a report of etcd's robustness tests.
     shares_values: equal lists and maps may be one object, because nobody will change them.
-    is_recording: the history is one of `exercise`. counts_steps: its times are the steps of an interleaving.
+    is_recording: Fencepost's `exercise` has recorded the history from the user's own system.
+    counts_steps: the times of that recording count the steps of an interleaving, and not nanoseconds.
     is_verbatim: the model is the user's, and gets the inputs and outputs of Porcupine's format as they are written.
-    is_edn, time_unit_ns: what the file says about the unit of its times.
+    is_edn, time_unit_ns: whether the file is EDN, whose times are nanoseconds by default, and the length of the file's
+        unit of time, if that is known.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -96,7 +98,7 @@ class ReadContext:
     time_unit_ns: int | None = None
 
     def begin_recording(self, unit: str) -> None:
-        """Note that the history is a recording, whose times are in "ns" or in "steps"."""
+        """Note that `exercise` has recorded the history. `unit` is the unit of its times: "ns" or "steps"."""
         self.is_recording, self.counts_steps = True, unit == "steps"
         self.time_unit_ns = 1
 

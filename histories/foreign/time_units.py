@@ -18,10 +18,13 @@ _SMALL_UNITS = {1: "ns", 10**3: "us"}
 
 
 class TimeWriter:
-    """Converts the moments of one history, which lie between `first` and `last`, to its times.
+    """Formats the times of one history for messages.
+
+    The checkers work with *moments*: integers that order the events (see `logical_time`). This converts a moment back
+    to the file's time. `first` and `last` are the history's extreme moments, from which the unit is guessed.
 
     is_assumed: nothing in the file says that its times are nanoseconds.
-    has_times: otherwise the moments are positions in the file.
+    has_times: False if the file has no usable times. Messages then give positions, such as "event 7".
     """
 
     def __init__(self, clock: Clock, reading: ReadContext, first: int, last: int) -> None:
@@ -38,7 +41,7 @@ class TimeWriter:
             self._unit_ns, self.is_assumed = 1, self.has_times and not reading.is_edn
 
     def __call__(self, moment: int) -> WrittenTime:
-        """Return the time as a whole number whose text has the unit."""
+        """Return the time of a moment, as an integer that prints with its unit, such as "1.5 s"."""
         time = self._clock.time(moment)
         if not self.has_times or self._counts_steps:
             return WrittenTime.with_text(time, f"{'step' if self.has_times else 'event'} {time}")

@@ -33,10 +33,12 @@ _DOUBTFUL_UNITS = (
 
 
 def time_fields(names: Iterable[str], known: Iterable[str] = ()) -> dict[str, str]:
-    """Return the fields that hold the call, and the return or else the duration, by these roles.
+    """Find, by their names, the fields that say when an operation began and ended.
 
-    known: the roles that other fields already have. A plain time is the call only next to a return: next to a
-    duration, it may be either end.
+    The result maps CALL, and RETURN or else DURATION, to a field's name. A neutral name such as `time` is taken for the
+    call only if there is a field for the return. Beside a duration it could mean either end.
+
+    known: those of CALL, RETURN and DURATION that already have a field.
     """
     meanings = {name: meaning for name in names if (meaning := time_name(name))}
     found: dict[str, str] = {}

@@ -137,7 +137,12 @@ def resolve_ok_fields(ops: Iterator[tuple[HistoryOp, bool | None]], lines: Lines
 def _decided(
     held: list[tuple[HistoryOp, bool | None]], sometimes_true: dict[str, None], lines: Lines
 ) -> list[HistoryOp]:
-    """Return the buffered operations with `Ok` resolved. The first is only there for its argument, and is dropped."""
+    """Decide what `"Ok": false` means for each buffered operation, and return the operations.
+
+    The first item of `held` is not returned. It is there only so that its argument can be compared with later reads.
+
+    sometimes_true: the functions that have `"Ok": true` somewhere in the history.
+    """
     has_attempts = any(normalize_name(f) in ATTEMPTS for f in (*sometimes_true, *(op.f for op, _ in held)))
     unused = {op.f for op, ok in held if ok is False and op.f not in sometimes_true and (has_attempts or op.value)}
     read = {repr(op.value) for op, _ in held if op.type == OK and normalize_name(op.f) in QUERIES and op.value}

@@ -89,7 +89,10 @@ class _Command:
         )
 
     def only_acknowledges(self) -> bool:
-        """Return whether each result is true or nil, and the model could not take that for a change."""
+        """Return whether the results say nothing but "done".
+
+        Each must be true or nil, and true must not be able to mean "this changed the object" in the model.
+        """
         is_bare = self._field is None and ResultMeaning.CHANGED not in self._checkable
         return is_bare and all(call.result is None or call.result is True for call in self._calls)
 
@@ -168,7 +171,10 @@ class _Command:
         )
 
     def _in_doubt(self) -> list[Call]:
-        """Return the calls without their answers, except for a false that `check_completions` takes for a failure."""
+        """Record a `Doubt` if the results have several plausible meanings, and return the calls without those results.
+
+        A result of false is kept if it is assumed to mean failure, so that `check_completions` turns it into `fail`.
+        """
         answered = [call for call in self._calls if self._answer(call) is not None]
         answered = [call for call in answered if self._answer(call) is True or not is_success(self._answer(call))]
         if not answered or not (meanings := self._plausible(answered)):

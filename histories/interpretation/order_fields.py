@@ -358,7 +358,11 @@ def _grows(times: _Times) -> bool:
 
 
 def _counts_events(lines: Sequence[HistoryOp], times: _Times) -> bool:
-    """Return whether every line has a number, most have their own, and it is not the line's place in its process."""
+    """Return whether a field looks like one counter over the events of all processes.
+
+    Every line must have it, and the distinct values must number at least three quarters of the lines. If several
+    processes all begin with the same value, each has a counter of its own, which says nothing about their order.
+    """
     firsts = {line.process: time for line, time in reversed(times)}
     return (
         len(times) == len(lines)

@@ -94,7 +94,11 @@ class Sample:
 
 
 def _is_simple(call: Call) -> bool:
-    """Whether the call has values whose kind says all that the steps ask."""
+    """Whether this call can stand for all calls of its kind (see `CallTable`).
+
+    It cannot if its interpretation may depend on the exact values. That is so for a transaction, a floating-point
+    result, an `ok` with an error, and a key that is neither an integer nor a string.
+    """
     return (
         (call.error is None or call.type != OK)
         and (call.key is None or type(call.key) is int or isinstance(call.key, str))

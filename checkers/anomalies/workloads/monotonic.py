@@ -110,7 +110,10 @@ def _repeated_writes(transactions: Iterable[_Transaction]) -> Iterator[Anomaly]:
 
 
 def _excess(transactions: Sequence[_Transaction], calls: Sequence[Call]) -> Iterator[Anomaly]:
-    """Find the counters that exceed their increments. One that is first seen above 0 may have earlier increments."""
+    """Find the counters that have grown by more than the number of their increments.
+
+    A counter whose first observed value is above 0 is not checked: it may have increments from before the history.
+    """
     increments = Counter(_counter(hashable(call.argument)) for call in calls if call.f == "inc" and call.type != FAIL)
     first_values: dict[Hashable, int] = {}
     for transaction in transactions:
@@ -123,7 +126,11 @@ def _excess(transactions: Sequence[_Transaction], calls: Sequence[Call]) -> Iter
 
 
 def _missed_increments(transactions: Sequence[_Transaction], spend: Spend) -> Iterator[Anomaly]:
-    """Find the values that are too low for the increments which did not return theirs. No cycle shows these."""
+    """Find lost increments among those that succeeded without returning the counter's new value.
+
+    Such an increment still proves a lower bound for the counter, so a later value below that bound is wrong. The search
+    for cycles cannot find this, because it orders transactions by their values.
+    """
     ends = [(call.call, False, number) for number, (call, _) in enumerate(transactions)]
     ends += [(call.ret or 0, True, number) for number, (call, _) in enumerate(transactions)]
     # For each counter: the least value that it can have by now, and the transaction whose completion proves that.

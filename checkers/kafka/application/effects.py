@@ -21,20 +21,25 @@ class Severity(StrEnum):
 class FoundPipeline(NamedTuple):
     """A topic, table or file that one consumer's input reaches in runs without faults, and its content in this run.
 
-    source: a topic, or nothing for the HTTP requests.
-    topic: that of the place, if it is one.
-    outputs: by input, `BATCH#INDEX` of each of its records there, or None for another item.
-    most: how many outputs a record may have.
-    optional: the inputs that need none.
-    spoilt: those for which any output is right.
-    aside: by input, the place in which it was set aside.
+    Fencepost treats it like the output of a pipeline that the user has declared. Inputs are named by their hashed ids.
+
+    source: the input topic; empty if the inputs are HTTP requests.
+    topic: the output topic; None if the output is a table or a file.
+    outputs: input -> its outputs in this place. A Kafka record is named `BATCH#INDEX`; any other item, such as a row,
+        is None.
+    most: how many outputs one input may have before it counts as repeated.
+    optional: the inputs that need no output.
+    spoilt: the inputs that Fencepost has damaged on purpose. They may have any output, or none.
+    aside: input -> the place in which it was dead-lettered.
     missing, extra: the `Severity` of too few outputs, and of any other finding.
-    doubt: why the missing inputs may be no loss.
-    question: what the runs without faults have left open about it. It then shows only the missing inputs.
-    may_be_optional: nobody has required it, and another place has all that is missing here.
-    routes: by input, its place, if several places form this output.
-    keeps_last: it keeps the last input of each key.
-    after_stop: the inputs that came only when the application was stopped.
+    doubt: a reason why the inputs that are missing here may not be lost; empty if there is none.
+    question: what the runs without faults could not establish about this place. If it is set, only missing inputs are
+        shown.
+    may_be_optional: the user has not marked the place as required, and another place has every input that is missing
+        here.
+    routes: input -> the place that it reached, if the service spreads this output over several places.
+    keeps_last: the place holds only the latest input of each key, like a table with upserts.
+    after_stop: the inputs whose outputs appeared only when Fencepost stopped the application.
     """
 
     service: str
@@ -67,8 +72,8 @@ class FoundPipeline(NamedTuple):
 class PartialRequest(NamedTuple):
     """A failed HTTP request that has only some of the outputs of a successful one, such as an event without its row.
 
-    is_violation: a required place has it, and another lacks it.
-    doubtful: the places that nobody has required.
+    is_violation: one required place has the request's output, and another lacks it.
+    doubtful: the places involved that the user has not marked as required.
     """
 
     name: str
@@ -89,13 +94,14 @@ class Difference(NamedTuple):
 class FoundEffects(NamedTuple):
     """Where the input of one run has arrived, for the consumers that have no declared pipeline.
 
-    owners, keys: by batch, the inputs that each record belongs to, and its key.
+    owners, keys: batch name -> for each record in it, the inputs that it was made from, and its key.
     accepted_us: by input, when its request was answered with success.
     unsure: the inputs whose requests have failed.
-    states: the source and the place of each state without tokens that was compared.
-    sources: the topics whose consumers have a lasting effect.
-    unchecked: the other consumers, a phrase each.
-    keepers: the places that have set the unusual input aside.
+    states: [input topic, place] for each compared place whose content cannot be traced to single inputs, such as a
+        total.
+    sources: the topics whose consumers write to some topic, table or file.
+    unchecked: a phrase for each other consumer, whose output therefore was not checked.
+    keepers: the places in which a sweep's unusual input, such as a poison pill, was dead-lettered.
     """
 
     pipelines: Sequence[FoundPipeline] = ()

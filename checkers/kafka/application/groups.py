@@ -50,18 +50,18 @@ class Advance(NamedTuple):
 class GroupLag:
     """The lag of a consumer group at one time, and how it has advanced until then.
 
-    left: the number of records beyond its position.
-    behind: the partitions that have them.
+    left: the number of records that the group has yet to consume.
+    behind: the partitions that have such records.
     oldest: the partition and the record that has waited longest.
     advances: its commits that passed a record; if it never commits, the deliveries of new records.
     is_delivered: all records have reached its consumers, or were jumped over.
     has_jumped: its consumers have gone past records that are left, without fetching them.
     is_looping: a consumer keeps reading the same records again.
-    left_us: when its last consumer left, if none is a member any more.
+    left_us: when its last consumer left the group; None while it has members.
     restarting: the instances that were stopped, and have not asked to join since.
     beyond_end: the partitions for which it has committed an offset that does not exist.
     set_back: the partitions whose offset a later commit has lowered.
-    exempt: its partitions with records on which it owes no progress.
+    exempt: the non-empty partitions that it need not consume, because they are not among its inputs.
     """
 
     group: Group
@@ -165,7 +165,8 @@ def unfetched(reader: ApplicationReader, group: Group, now_us: int) -> tuple[ev.
 def crash_rounds(reader: ApplicationReader, group_lag: GroupLag, since_us: int, healed_us: int) -> int:
     """Return how many processes have fetched the oldest record since the last progress, and then exited.
 
-    It is 0 while they do not count: soon after a fault, or if the user has set the recovery timeout.
+    This detects a crash loop. The result is 0 if the last of those fetches came soon after the faults, which may still
+    explain the exit. It is also 0 with `--recover-within`, because then only that time limit decides.
     """
     app_header = reader.app_header
     if group_lag.oldest is None or app_header.recover_within_us is not None:

@@ -26,8 +26,9 @@ class Pipeline(NamedTuple):
     """The input topics (sources) and the output topics (sinks) of one processing step of an application.
 
     dead_letters: the topics for the input that it cannot process. They may be among the sinks.
-    service, instances: whose work it is; nothing if that is not known.
-    place: where its outputs are, if the harness has found it by itself.
+    service, instances: the service that runs the pipeline, and the numbers of its instances; empty if not known.
+    place: the topic, table or file with its outputs, if Fencepost has discovered the pipeline; empty if the user has
+        declared it.
     """
 
     sources: list[str]
@@ -54,12 +55,14 @@ class ApplicationHeader:
 
     Ids, keys and values are keyed hashes, as in `app-records`. Below, "it" is the application.
 
-    pipelines: [inputs, outputs]; each is topics with commas, or "" for `input_ids` or `output_ids`.
-    gaps: what the harness knows against VALID, such as a command that failed.
-    gap_kinds: by their messages.
+    pipelines: [inputs, outputs] for each pipeline. Each side is a comma-separated list of topics, or "" if it is
+        outside Kafka and its ids are in `input_ids` or `output_ids`.
+    gaps: the reasons for UNKNOWN that the harness has found, such as a command that failed.
+    gap_kinds: the `GapKind` of each message in `gaps`.
     hosts: the node of each instance.
     healed_us: the times at which the user ended all faults.
-    first_event, last_event: requests before and after them are not the application's, nor are those of `own_client`.
+    first_event, last_event: the indexes of the events between which requests count as the application's. Requests with
+        the client id `own_client` never do, because Fencepost sends them.
     ended_us: when it exited or was asked to stop; None if that is not known, and progress is not checked.
     was_stopped: it did not end by itself.
     was_stalled: Fencepost ended the run because it saw a stall.
@@ -72,31 +75,33 @@ class ApplicationHeader:
     is_assertion: `verified` stands for an assertion of a test.
     environment_gap: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     committing: the groups that commit offsets in a run without faults.
-    accepted_ids: those of the HTTP requests of a feed that have succeeded; None without such a feed.
+    accepted_ids: the ids of the feed's HTTP requests that have succeeded; None without an HTTP feed.
     accepted_us: by id, when each of those was answered; None if that is not known, or if there is other input.
-    unsure_ids: those of its other requests, which may have taken effect. None is an id that is not known.
+    unsure_ids: the ids of the feed's other requests, which may or may not have taken effect. An unknown id is None.
     fed: the topics of `--feed`.
     services: the name of each instance's service, if they have names.
     exits: [instance, index of the next event] for each process that has ended by itself.
     droppable: the id of each input that cannot be parsed and so needs no output; None if it has no id.
     compacted: the topics whose cleanup.policy includes `compact`.
-    suspects: the fields of each `Suspect`.
-    accepted: the ids of `--accept`.
+    suspects: the known bugs of client libraries whose symptoms the requests show, each as the fields of a `Suspect`.
+    accepted: the ids of the client bugs that the user tolerates with `--accept`.
     dead_letters, owners: by the name of a pipeline, its topics of dead letters, and the name of its service.
     baseline_ids: topic -> the ids of the records of `baseline`.
     requests: [time, id] of each HTTP request in their order. The id is None if it has failed.
-    disturbed_us: when it got a new instance or unusual input, which no fault records.
-    control: the `routes` of a run with the same input and without faults.
+    disturbed_us: when Fencepost added an instance or sent unusual input. The history has no fault event for either.
+    control: pipeline -> where each input went in a run with the same input and without faults.
     halted_by: the instance that has exited with an error at a record that cannot be written. That ends the run.
     unusual_keys: the key of each unusual input that the baseline's run did not have.
-    effects: the data of `FoundEffects`.
-    found_ids: by batch, the ids that tokens have given to records in which `key` finds none that fits.
-    batch_keys: by batch, the keys of its records, if a write to its partition has failed and no pipeline names that.
-    held_ids: the inputs that an outbox still had at the end.
+    effects: the outputs that Fencepost has discovered by itself, as the JSON data of a `FoundEffects`.
+    found_ids: batch name -> the ids of its records, where `--key` finds none that fits. Such a record gets the id of
+        the input whose unique values it contains.
+    batch_keys: batch name -> the keys of its records. It covers the partitions outside all pipelines to which a write
+        has failed.
+    held_ids: the inputs that were still in an outbox table at the end, waiting to be sent to Kafka.
     reading: the partitions that it reads in a run without faults.
     closed_us: by group, when its consumers closed their last connection, if Fencepost has not started them.
-    dead_letter: the service that sets the unusual input aside if no fault comes, and the topic in which it does so.
-    keepers: all places that keep that input then.
+    dead_letter: [service, topic] that dead-letter the unusual input in a run without faults.
+    keepers: all topics, tables and files that keep the unusual input in a run without faults.
     """
 
     pipelines: Sequence[Sequence[str]] = ()

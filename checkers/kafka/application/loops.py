@@ -39,10 +39,10 @@ class Loop:
     """A record that is still being written again and again.
 
     first: its first copy after the end of the input.
-    copies: how many batches have had it since then, for each input with its id.
+    copies: how many batches have contained it since then, divided by the number of inputs with its id.
     length_us: the time from the first of them to the last.
     is_read: the application reads the topic too.
-    is_copy: False if the records only have in common that they belong to no input.
+    is_copy: True if the records repeat one input. False if they are outputs whose ids match no input.
     """
 
     topic: str
@@ -87,7 +87,8 @@ class Loop:
 class LateOutput:
     """What the application has written after the end of its input and of the faults, up to `now_us`.
 
-    batches: by topic, the first record of each. Topics with too few for a loop are left out.
+    batches: topic -> the first record of each batch written in that time. Topics with too few batches for a loop are
+        left out.
     """
 
     def __init__(self, reader: ApplicationReader, group_lags: Sequence[GroupLag], healed_us: int, now_us: int) -> None:
@@ -133,7 +134,10 @@ class LateOutput:
         return [max(loops, key=lambda loop: loop.copies) for loops in by_topic if loops]
 
     def _loops_in(self, topic: str, inputs: Counter[str]) -> list[Loop]:
-        """Group a topic's late records by their input's id, or None without one. `inputs` counts those ids."""
+        """Return the loops in one topic, by grouping its late records by id. Ids that match no input form one group.
+
+        inputs: how many input records have each id.
+        """
         by_id: dict[str | None, dict[Send, Stored]] = {}
         for offset, send, _ in sorted(self.batches[topic], key=lambda first: first.send.number):
             for position, name in enumerate(self._ids(send)):

@@ -4,8 +4,10 @@ The cluster records each request of a client as an `app-...` operation, and the 
 `RequestReader` sorts them by partition and by consumer group, for the checks of writes, progress and pipelines. A
 method with `@handles` gets the events of the types in its annotation.
 
-If a send has no `promise`, its fate is open from the event `indeterminate_from` on. Its `owner` is the instance of the
-application, or None for the setup and the feeds. Its `life` counts how often that instance had been stopped before.
+A `Send` is one attempt to produce a batch. Its `promise` is the acknowledgement or the commit after which its records
+must stay in the log. Without one, `indeterminate_from` is the index of the event, such as an error, after which the
+producer has reason to retry. Its `owner` is the instance of the application, or None for the setup and the feeds. Its
+`life` counts how often that instance had been stopped before.
 
 The history has no record's content, only keyed hashes of it.
 """
@@ -87,18 +89,19 @@ class RequestReader(Reader):
 
     partitions: by key, without deleted topics.
     created: topic -> the index of its creation.
-    contents: of the sends that could be read.
+    contents: send -> the hashes of its records, if the batch could be decoded.
     stops: instance -> its `node-stopped` events.
     open_transactions: instance -> the last send of a transaction that it has not ended.
     timeouts_ms: the longest of each kind that the clients sent.
-    commit_attempts: their invocations.
+    commit_attempts: the invocations of the application's offset commits.
     aborted: partition -> the first offset and the send of each batch that its log has as aborted.
     expired: partition -> the offset below which the fault `retention` has deleted its records.
-    failed_calls: the steps towards a dependency that a fault has cut off, rejected or delayed.
+    failed_calls: the connections, calls and answers of dependencies that a fault has cut off, rejected or delayed.
     errors: the completions of its writes, commits and transactions that have failed or lost their responses.
-    commit_answers, calls: the completions of its commits, and all steps towards a dependency.
-    dependencies: those that it has called, apart from the token endpoint.
-    logins: those with OAuth.
+    commit_answers, calls: the completions of its offset commits, and all connections, calls and answers of
+        dependencies.
+    dependencies: the names of the dependencies that it has called, apart from OAuth's token endpoint.
+    logins: its OAuth logins at brokers.
     producer_inits: its successful InitProducerId requests.
     shared: partition -> share group -> what became of its records.
     """
@@ -213,7 +216,8 @@ class RequestReader(Reader):
     def _on_deletion(self, event: ev.DeleteTopic) -> None:
         """Follow the deletion of a topic.
 
-        The logs recorded with the request are final, unless that has surely failed.
+        The topic's logs are recorded when the deletion is requested. They count as its final logs, unless the request
+        definitely fails.
         """
         partitions = [partition for partition in self.partitions.values() if partition.topic == event.key]
         if event.type == OK:

@@ -15,7 +15,10 @@ EXHAUSTED = "exhausted"
 
 
 class Ending(NamedTuple):
-    """How a share group's record ends: acknowledged, or EXHAUSTED. That is certain only once it is finished."""
+    """Why a share group will stop delivering a record: an acknowledgement, or the delivery limit (EXHAUSTED).
+
+    This is provisional until the record is finished, because the leader may fail to store it.
+    """
 
     how: str
     event: ev.ShareLeaderEvent
@@ -25,9 +28,9 @@ class Ending(NamedTuple):
 class SharedPartition:
     """The state of each record of one partition in one share group.
 
-    resets: the loadings that took their start offset from share.auto.offset.reset.
-    answers: the first request that accepted or rejected each record, and which of the two.
-    received: those whose delivery has reached the application.
+    resets: the events in which a leader found no stored start offset, and applied share.auto.offset.reset.
+    answers: offset -> the first request that accepted or rejected the record, and which of the two it did.
+    received: the offsets whose delivery has reached the application.
     """
 
     group: str

@@ -8,7 +8,8 @@ period lasts `quiet_us`.
 all clients.
 
 *ServerEventuallyReturns*, *IsrEventuallyConverges.* The run waits for the whole recovery period. If it ends sooner
-while a server is missing, the verdict is UNKNOWN. Only the workload's lasting topics and Kafka's own are polled.
+while a server is missing, the verdict is UNKNOWN. The polls cover only the topics that the workload starts with, and
+Kafka's internal ones. They leave out topics that clients create during the run.
 """
 
 from collections.abc import Iterator, Sequence
@@ -38,9 +39,9 @@ _MISSED_POLLS_US = 5_000_000
 class Absence(NamedTuple):
     """A server that has not rejoined the cluster after the faults.
 
-    words: what it lacks, after its name.
+    words: the end of a sentence that begins with the server's name, such as "had never answered".
     shown_by: the last event that shows it.
-    since_us: since when, if that is known.
+    since_us: since when the server has been down or silent, if that is known.
     """
 
     rule: Rule
@@ -98,7 +99,10 @@ class Returns(BaseChecker):
 
 
 def absences(events: EventIndex, heal: ev.Heal, polled: Sequence[int], patience_us: int = 0) -> list[Absence]:
-    """Return the first thing that each server lacks after the last event, unless a permanent fault has removed it.
+    """Return one `Absence` for each server that is not back at the end of the history.
+
+    It names the first problem that applies: the process is down, the broker does not answer, or it is missing from an
+    ISR. Servers that a permanent fault has removed are left out.
 
     polled: the brokers that must have answered a poll since the heal.
     patience_us: for how long a broker may have missed its last polls.

@@ -49,9 +49,9 @@ _KEYS = [key for topic in (FED, PRODUCED, OUTPUT) for key in partitions_of(topic
 class _Position:
     """Where a consumer may go on reading one partition.
 
-    starts: the responses that it may still start at.
-    told: the last one.
-    is_new: assigned since `last`.
+    starts: the OffsetFetch responses that the consumer has not used yet. Each lets it start once at that offset.
+    told: the latest OffsetFetch response.
+    is_new: the partition was assigned to the consumer again since `last`, the last record that it returned.
     assigned: the index of the event in which a coordinator last gave it the partition.
     """
 
@@ -126,7 +126,11 @@ class _Partition:
             self._add(rules.SKIPPED, text, after, *commits[:1], symptom="never-returned")
 
     def check_commits(self) -> None:
-        """Check each commit against the fetches. The driver's lines could come later than a request."""
+        """Check that no commit passes a record that no consumer had fetched.
+
+        Fetches count as well as the records that the driver has printed, because its line about a record can arrive
+        after the commit request.
+        """
         for offset, commit in self._commits:
             reads = (read for read in self._partition.reads if read.answer.index < commit.index)
             fetched = (fetch_position([read]) for read in reads)
@@ -158,7 +162,11 @@ class _Partition:
         return False
 
     def _is_behind_group(self, position: _Position, record: DriverRecord) -> bool:
-        """Whether the consumer starts below each offset that its group may have had meanwhile. Add a finding if so."""
+        """Whether the consumer starts reading below its group's committed offset. Add a finding if so.
+
+        The committed offset may have changed since the consumer got the partition or last returned a record. The lowest
+        value in that time counts.
+        """
         last, told, since = position.last, position.told, position.assigned
         if last is not None and not position.is_new:
             if record.offset > last.offset:

@@ -33,23 +33,26 @@ def partitions_of(topic: str) -> list[str]:
 class ClientFacts:
     """What the header says about the library under test and its run.
 
-    roles: that of each instance.
+    roles: the `Role` of each instance of the driver.
     unsupported: the features that the library lacks.
-    serving: [time in microseconds, whether every partition has had a leader and enough replicas since].
+    serving: [time in microseconds, is serving] for each change. The cluster is serving while every partition has a
+        leader and enough replicas.
     can_fail_over: the cluster can do without a broker.
-    has_faults: it is not the run that tries the driver.
+    has_faults: False for the trial run without faults, which shows whether the driver works.
     checked_us: progress is checked up to this time.
-    is_case: it is a short run of a sweep, which need not show each guarantee.
+    is_case: the run is one short case of a sweep, so it need not test every guarantee.
     retriable_error: the only fault of that case, as `REQUEST:ERROR`, if it is retriable.
-    has_final_error: a client may be useless after the error of that case. Its calls must still return.
-    has_unlisted_error: the same, but only once it has reported an error.
+    has_final_error: the case injects a non-retriable error. The client may stop working then, but its calls must still
+        return.
+    has_unlisted_error: the case injects an error that is classed neither as retriable nor as non-retriable. The client
+        may stop working only after it has reported an error.
     retriable: the retriable errors among the run's faults, each as `REQUEST:ERROR`.
     patient: the instances whose settings and calls leave the library enough time and retries for a short fault.
-    retrying: those that leave it the time for at least one retry.
+    retrying: the instances that leave the library the time for at least one retry.
     documented: the retriable errors that the library documents as fatal, each as `REQUEST` or `REQUEST:ERROR`.
-    calls: each `Usage` that the driver knows.
+    calls: the optional ways to call the library (`Usage`) that the driver implements.
     must_close: the case is about a close during its fault.
-    has_own_timeouts: the user's properties may replace those of the job.
+    has_own_timeouts: the user's client properties may override the timeouts that Fencepost gives the driver.
     """
 
     library: str = ""

@@ -55,8 +55,8 @@ class Wait(NamedTuple):
 
     action: the name of the call that has not returned, or of the kind of work that is left.
     event: the one that shows what is due.
-    instance: None for all of the role.
-    gap: why another role may be the cause.
+    instance: the instance whose call has not returned; None for work that any instance of the role could do.
+    gap: a reason why another client may be to blame. A stall then gives UNKNOWN.
     """
 
     since_us: int

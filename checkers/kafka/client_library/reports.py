@@ -95,14 +95,15 @@ class Transaction(NamedTuple):
 class Instance:
     """One instance of the driver, through all its processes.
 
-    calls: with its sends, in their order.
-    reading: what decides where its consumer is, in order.
+    calls: its calls of the library, including sends, in order.
+    reading: the events that determine its consumer's position, in order: process starts, assignments, OffsetFetch
+        responses, returned records and commits.
     joins: the requests to join its group, and their completions.
     alive_us: when it has shown that it is alive.
     errors: those that its library has reported.
     internal_error: the first programming error inside its library.
-    nonsense: its first breach of the protocol.
-    crash: the first exit that it had not announced, with its open calls.
+    nonsense: a description of its first output line that breaks the drivers' protocol.
+    crash: its first unexpected exit, and the names of the library calls that had not returned then.
     """
 
     role: Role
@@ -130,9 +131,9 @@ class Instance:
 class Reports:
     """Collects what a driver has reported, beside what its library has really sent.
 
-    wire: the requests and the logs.
-    sends, transactions: by their names.
-    advances: partition -> the offset after a record that was the highest that a consumer had returned, and when.
+    wire: what the cluster saw: the library's requests, and the final logs.
+    sends, transactions: what the driver has reported of each, by the record's key or the transaction's name.
+    advances: partition -> (next offset, time) for each time that a consumer returned a higher offset than any before.
     """
 
     CONSUMES = frozenset(f for f, kind in OBSERVATIONS.items() if issubclass(kind, DriverLine)).union(

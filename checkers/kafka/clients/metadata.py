@@ -212,7 +212,11 @@ class ClientMetadata(BaseChecker):
         return resolved
 
     def _successful_authors(self, record: _Record, writes: list[_Write]) -> list[_Write]:
-        """Return those of the matching writes that succeeded, or none if a success does not date the record."""
+        """Return the acknowledged writes that can have produced a metadata record.
+
+        The list is empty if the record may have another origin, such as an unanswered write or a delayed attempt. An
+        acknowledgement then does not show when the record was written.
+        """
         succeeded = [write for write in writes if write.success is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
             succeeded = succeeded[:1]

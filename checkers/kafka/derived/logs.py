@@ -244,9 +244,10 @@ def _epoch_rows(epochs: Sequence[Sequence[int]]) -> Rows:
 
 
 def _expected_epochs(replays: _Replays, cached: Sequence[Sequence[int]]) -> Rows:
-    """Return where each epoch of the records starts.
+    """Return the rows that the leader epoch cache must have: the first offset of each epoch in the log.
 
-    cached: the cache, unless the log was just truncated. It may end with a newer epoch that has no records yet.
+    cached: the cache as the broker has reported it; empty just after a truncation. Its last entry is accepted too if it
+        is a newer epoch that starts at the log's end, and so has no records yet.
     """
     epochs = replays.epochs.up_to(replays.log.end)
     if cached and cached[-1][0] > epochs.latest and cached[-1][1] == replays.log.end:

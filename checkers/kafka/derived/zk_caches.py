@@ -196,9 +196,11 @@ class ZkCaches(RowChecker):
         return start is None or start.time_us <= change.time_us + lag_us
 
     def _broken_dual_write(self, row: str) -> Event | None:
-        """Return the last change of a notified row, if ZooKeeper has refused the rest of its batch of dual writes.
+        """Return the last change of a setting or an ACL, if a failed dual write kept brokers from being notified.
 
-        That rest has the notification. The controller then compares all znodes, and finds nothing to announce.
+        In a migration, the KRaft controller writes the znode first, and its change notification later in the same
+        batch. If ZooKeeper refuses the rest of that batch, the controller resynchronises. It finds the znode up to
+        date, and so never sends the notification.
         """
         change = next((change.event for change in reversed(self._replay.changes) if change.name == row), None)
         if not isinstance(change, ev.MetadataApplied) or not row.startswith(("config/", "acl/")):

@@ -49,15 +49,17 @@ _FENCING_ERRORS = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "FENCED_INSTANCE_I
 class _Group:
     """One generation of a classic group, as one coordinator has it.
 
-    began: the generation or the load.
+    began: the event in which the coordinator began this generation, or loaded the group.
     home: its partition of __consumer_offsets.
     assignment: by member, once it is stored.
-    proposals: those of the leader's SyncGroup requests.
-    told, sent: the topics of each member, as the leader got them and as that member's JoinGroup had them.
+    proposals: the assignments that the group's leader has sent in SyncGroup requests.
+    told, sent: member -> its subscribed topics. `told` is what the coordinator told the group's leader, and `sent` is
+        what the member's own JoinGroup had.
     inherited: instance id -> the partitions of a replaced static member, until its successor is answered.
-    storing: the instance ids whose replacement may still be written. That ends before the next assignment is stored.
-    rejoined: the members that have sent JoinGroup since.
-    waiting: number -> such a request that has no response.
+    storing: the instance ids of replaced static members, while the coordinator may still be writing the replacement to
+        its log. Such a write ends before the next assignment is stored.
+    rejoined: the members that have sent JoinGroup since this generation began.
+    waiting: the JoinGroup requests that have no response yet, by their request numbers.
     """
 
     began: Event
@@ -256,7 +258,9 @@ class ClassicRequests(ExchangeChecker):
     def _topics_of(self, group: _Group, member: str) -> Sequence[str]:
         """Return the topics to which a member is known to subscribe.
 
-        A loaded member subscribes to what it was assigned, unless a static one has inherited that.
+        They come from its JoinGroup. If the coordinator has only loaded the member from its log, the topics of its
+        assignment are used instead. That is not done for a static member, which may have inherited its assignment from
+        a predecessor with another subscription.
         """
         if member in group.sent or self._instances.get(member, "") is not None:
             return group.sent.get(member, ())

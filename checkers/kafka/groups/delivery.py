@@ -58,7 +58,7 @@ class _HandOver(NamedTuple):
     """A consumer's revocation of a partition, with the offset that it committed for the next owner.
 
     read: offset -> record, for what the owner had returned.
-    since: the index of the owner's gain.
+    since: the index of the event in which that consumer had been assigned the partition.
     """
 
     revocation: ev.ConsumerRebalanced
@@ -67,10 +67,10 @@ class _HandOver(NamedTuple):
 
 
 class _Repetition(NamedTuple):
-    """A poll returned `offset` again.
+    """A record that a partition's new owner polled, although the former owner had already returned it.
 
-    last: the former owner's last offset.
-    since: the index of its gain.
+    last: the last offset that the former owner returned.
+    since: the index of the event in which the former owner had been assigned the partition.
     """
 
     offset: int
@@ -87,11 +87,12 @@ class _Partition:
 
     returned: offset -> the first poll that returned it.
     commits: (offset, the event that showed it committed).
-    records: offset -> what that poll returned there.
+    records: offset -> the record that the poll in `returned` had there.
     read: consumer -> offset -> record, for what it has returned since it got the partition.
     in_doubt: the members that have had an indeterminate commit since they got the partition.
     handed: the last hand-over, until the next owner reads.
-    gaps: (the last offset of one owner, the first of the next, the revocation, the poll).
+    gaps: for each hand-over, (the former owner's last offset, the next owner's first, the revocation, the next owner's
+        poll). Any record between the two offsets may have been skipped.
     """
 
     returned: dict[int, Event] = field(default_factory=dict)
@@ -157,7 +158,10 @@ class Delivery(ConsumerChecker):
 
     @handles()
     def _on_transaction(self, event: ev.Txn) -> None:
-        """Note the records that a transaction has read. It has no time for its poll, so they count from its start."""
+        """Note the records that a transaction has read.
+
+        The history does not say when it polled them, so they count as returned from the transaction's start.
+        """
         invocation = self._moved.note_write(event)
         if event.type not in (INVOKE, OK):
             self._uncommitted.update(record for _, record, _ in event.sends)

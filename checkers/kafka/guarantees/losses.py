@@ -113,7 +113,11 @@ def promised_sends(sends: Sequence[Send]) -> Iterator[Send]:
 
 
 def _missing(due: Sequence[Send], log: Log) -> Iterator[Missing]:
-    """Yield the records of which the log has too few. Among equal ones, those that are not at their offsets."""
+    """Yield the records of the `due` sends that the log lacks.
+
+    Records are counted by content. If several sends have an equal record and the log has too few copies, the loss is
+    attributed to the sends whose own batches are not in the log.
+    """
     own = {batch.send for batch in log.batches}
     if own.issuperset(due):
         return

@@ -164,7 +164,11 @@ class SimulationReader(OperationReader):
                     send.promise = send.answer
 
     def _has_vanished(self, ledger: PartitionLedger, send: Send) -> bool:
-        """Whether no leader has written the record, or no replica has it although none had a reason to drop it."""
+        """Whether a record is in no replica's log, and nothing explains that.
+
+        Either no leader ever wrote it, or it is gone without a change of leader, a disk fault or a topic deletion that
+        could have removed it.
+        """
         if self.state.is_deletion_requested(ledger.name):
             return False
         written = self.state.ledger.written(ledger.key, send.records[0])

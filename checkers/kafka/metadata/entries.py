@@ -63,7 +63,8 @@ _Resource = tuple[str, str]
 class _Request:
     """A client's operation.
 
-    oldest_offset: of the oldest state that a server had when it began.
+    oldest_offset: the metadata offset that all servers had applied when the operation began. Its response cannot
+        reflect an older state.
     completion: None while it is open.
     removals: by entry, how many removals only this request can have made while it was open.
     """
@@ -167,7 +168,11 @@ class MetadataEntries(BaseChecker):
             )
 
     def _is_requested(self, resource: _Resource, name: str, offset: int) -> bool:
-        """Whether an attempt is left that explains this removal. If it is clear which one, that is used up."""
+        """Whether a client's request, or the deletion of the topic, explains the removal of this entry.
+
+        One attempt of a request explains only one removal. So if it is clear which attempt caused this one, it is
+        marked as used.
+        """
         if self._late_removals.explain(self._cleanups(resource), (resource, name), offset) is not None:
             return True
         requests = [request for request in self._writes.get(resource, ()) if self._removes(request.invocation, name)]
@@ -184,7 +189,10 @@ class MetadataEntries(BaseChecker):
         return _written(invocation) == {name: None}
 
     def _cleanups(self, resource: _Resource) -> list[Unanswered]:
-        """Return the removals of topics whose controllers have yet to delete these settings."""
+        """Return the deletions of this topic after which a controller may still remove its settings.
+
+        In ZooKeeper mode, the controller deletes a topic's settings in a separate write, after the topic.
+        """
         table, topic = resource
         metadata = self.state.metadata
         return [

@@ -68,7 +68,10 @@ class CommitBalance:
             self._compared[group, partition] = max(invocation.index, self._compared.get((group, partition), 0))
 
     def returned(self, fetch: Fetch, found: Commit) -> None:
-        """Note which commit a final read has returned. It cannot show the earlier ones that a tombstone follows."""
+        """Note which commit a final read has returned.
+
+        Earlier commits that a tombstone has deleted are marked as such, so that they do not count as read back.
+        """
         if not isinstance(fetch.invocation, ev.FinalOffsets):
             return
         tombstone: ev.Tombstone | None = None

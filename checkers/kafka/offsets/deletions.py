@@ -74,8 +74,9 @@ class _Tombstone(NamedTuple):
 class _Deletion:
     """A deletion, shown by `event`, of the commits that were accepted before the event with the index `since`.
 
-    epoch: the coordinator's.
-    topic_id: the deletion holds only if that topic was removed.
+    epoch: the coordinator epoch in which the offsets were deleted.
+    topic_id: set if the offsets go with their topic. The deletion then counts only once the metadata has removed the
+        topic with this id.
     """
 
     since: int
@@ -99,7 +100,10 @@ class _Deletion:
 
 
 class _Open(NamedTuple):
-    """An open operation, and for a fetch the deletions of its group that were committed when it began."""
+    """An operation that has not completed yet.
+
+    committed: the deletions of its group's offsets that were already committed when it began.
+    """
 
     invocation: OffsetOperation
     committed: list[_Deletion]

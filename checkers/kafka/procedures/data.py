@@ -147,7 +147,11 @@ class ProcedureData(ProcedureChecker):
             self._report_loss(KEEPS_OFFSETS, what, OFFSETS_TOPIC, lost, cause)
 
     def _report_loss(self, rule: Rule, what: str, log: str, lost: Sequence[Event], cause: Cause) -> None:
-        """Blame the last step that took the data from a disk, or else that in which a leader began without it."""
+        """Report lost data, and name the step of the procedure in which it was lost.
+
+        That is the step in which a disk last lost data of this log. If no disk did, it is the step in which a leader
+        started without the data, or else that of the last lost write.
+        """
         starts = [
             loss.start.event
             for loss in self._losses

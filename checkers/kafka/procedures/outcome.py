@@ -123,7 +123,10 @@ class ProcedureOutcome(ProcedureChecker):
             self.notes.append(Note.of(NoteKind.PROCEDURE, "split", f"{note}; a campaign tries faults there"))
 
     def _splits(self) -> Iterator[_Split]:
-        """Yield two leaders at once, and each leader that lacks what its predecessor had committed."""
+        """Yield each split of the quorum or the ensemble.
+
+        A split is either two leaders at the same time, or a leader that lacks metadata which its predecessor had.
+        """
         former = None
         ending = "" if split_of(self.healths[-1]) else ", until one side gives way"
         for health in self.healths:

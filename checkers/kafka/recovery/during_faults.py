@@ -472,7 +472,8 @@ class DuringFaults(DeadlineChecker):
     def _with_leader(self, clock: Clock, groups: Iterable[tuple[int, ...]], changes_isr: bool) -> Iterable[Needs]:
         """Return the needs of a deadline that depends on the leader, the controller and one of the groups of brokers.
 
-        The leader gets one more connection timeout if it may have sent its ISR change to a former controller.
+        With `changes_isr`, the leader may have sent its ISR change to a former controller that a fault affects. The
+        deadline is then extended by one connection timeout.
         """
         leader = self._leaders[clock.key].node
         if any(self.state.faults.is_offline(clock.key, broker) for broker in (leader, clock.node)):
@@ -502,7 +503,11 @@ class DuringFaults(DeadlineChecker):
             yield needs._replace(traffic=traffic | Traffic.OWN_CONTROL if is_own else traffic)
 
     def _with_quorum(self, nodes: tuple[int, ...], settle_us: int, since_us: int = 0, extra_us: int = 0) -> Needs:
-        """Require these nodes and a majority. Time counts from `settle_us` after a fault, and from `since_us`."""
+        """Return the `Needs` of a deadline for which these nodes and a majority of the voters must be healthy.
+
+        settle_us: how long after a fault on them the deadline's clock starts.
+        since_us: the earliest time at which it may start.
+        """
         managed_us = max([0, *map(self._managed_us, nodes)])
         return Needs(
             nodes,

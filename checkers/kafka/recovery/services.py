@@ -114,12 +114,13 @@ SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values(
 class Attempts:
     """The operations of one kind on one key that clients tried late in the recovery period.
 
-    answered: one of them succeeded.
+    answered: one of them succeeded, or was refused for good, for example by an ACL.
     open: process -> start time of its open operation.
     failed: the start times of the failures that count.
-    loading: those of them that failed with `LOADING`.
-    stale_errors: the (client, error) pairs of `STALE` that were ignored once.
-    error, event: the last failure.
+    loading: the times in `failed` whose error is one of `LOADING`.
+    stale_errors: the (client, error) pairs that have occurred, for errors about stale metadata (`STALE`). The first of
+        each is not counted as a failure.
+    error, event: the error of the last failure, and the index of its event.
     replicas: the replication factor, for `create-topic`.
     """
 
@@ -243,7 +244,10 @@ class LateOperations(EventRouter):
         return not set(own.protocols).intersection(*(request.protocols for request in others if request.protocols))
 
     def _requests_of_members(self, refusal: ev.GroupResponse) -> Iterator[ev.GroupRequest]:
-        """Yield the group's earlier requests, but for those that met a conflict or whose member has been removed."""
+        """Yield the group's earlier requests whose senders may still be members.
+
+        A request is left out if it was refused for a conflict with another member, or if its member has been removed.
+        """
         timeline = self._state.timeline
         removals = timeline.earlier(refusal.index, ev.GroupMemberRemoved, node=refusal.node, key=refusal.key)
         # A load brings back the members that had been removed only in memory.
@@ -291,7 +295,10 @@ class LateOperations(EventRouter):
                 self._subscribed.update(event.topics)
 
     def _take_poll(self, invocation: Event, poll: ev.Poll) -> None:
-        """Count a poll against each written partition that is still unread, unless it cannot have got the write."""
+        """Note the partitions that a poll has read, and count a miss for each one whose late write is still unread.
+
+        A poll is no miss if it could not have returned the write, for example because it began before it.
+        """
         self._consumed.update(poll.records)
         logs = self._state.transaction_logs
         for key, written in self._written.items():
@@ -314,7 +321,11 @@ class LateOperations(EventRouter):
                 self._polled[key][client] += 1
 
     def _may_be_overtaken(self, written: ev.Produce, previous: int) -> bool:
-        """Whether retention has deleted the late write, or may have passed a consumer since its previous poll."""
+        """Whether retention can explain that a poll did not return this write.
+
+        It can if it has deleted the write. It also can if it has deleted anything in the partition since the event
+        `previous`, the client's last poll, because the consumer's position may then be out of range.
+        """
         deletion = self._state.timeline.last(NOW, ev.LogStart, key=written.key)
         if deletion is None:
             return False

@@ -105,7 +105,10 @@ class FailedRequest:
         return [key for key in self.versions if topic_of(key) == topic] or [f"{topic}-0"]
 
     def states(self, partition: str, since_us: int | None = None) -> Iterator[PartitionMetadata | None]:
-        """Yield the versions of a partition since that time, or those that the answering node can have had."""
+        """Yield the committed states that a partition has had since `since_us`, the newest first.
+
+        None means that it did not exist. By default, these are all states that the answering node can have believed.
+        """
         since_us = self.known_until_us if since_us is None else since_us
         for version in reversed(self.versions.get(partition, ())):
             yield version.metadata

@@ -180,9 +180,10 @@ class Retention(BaseChecker):
             self._report(ONLY_EXPIRED, event, f"the log of its leader, broker {leader}, had never started that late")
 
     def _measure(self, event: ev.LogStart) -> int | None:
-        """Return at most how many bytes are left, or how old the last deleted record can have looked (microseconds).
+        """Return an upper bound, from the history, for the figure that must justify a deletion by retention.
 
-        None if the history does not show it.
+        For retention by size, that is the size of the remaining log in bytes. For retention by time, it is the age of
+        the newest deleted record in microseconds, allowing for clock faults. None if the history does not show it.
         """
         partition, log = self.state.ledger.of(event), self._log(event)
         if event.why == "size":

@@ -50,8 +50,8 @@ _ISOLATION, _UNCOMMITTED = "share.isolation.level", "read_uncommitted"
 class _Loading:
     """The state of each offset of a share-partition, since its leader loaded it.
 
-    locks: the acquisition or last renewal.
-    frozen: whether the acknowledgement under way finishes the record.
+    locks: offset -> the event in which a member acquired the record, or last renewed its lock.
+    frozen: the offsets whose acknowledgement is being written, each with whether that will finish the record.
     """
 
     deliveries: dict[int, int] = field(default_factory=dict)

@@ -1,4 +1,7 @@
-"""Follows the records of each share-partition through its loadings, until its offsets are altered or deleted.
+"""Checks that a share group gets each record, and never again after its acknowledgement is confirmed.
+
+Each new leader reads the share-partition's state from the share coordinator; that is a *loading*. The checker follows
+the records from one loading to the next, until the group's offsets are altered or deleted.
 
 *ShareAcknowledgementKept.* In the simulation, each loading that begins after the confirmation must have the record as
 finished. A deposed leader has loaded earlier, and may still deliver it. It can also load the old state later, but only
@@ -52,10 +55,12 @@ FENCED = share_rule(
 class _DeliveryState:
     """A share-partition in one state epoch.
 
-    owed_from: the group has had its chance for all below this offset. None before the first loading.
-    deliveries: the highest count of each offset.
-    ended: the offsets that may be finished. confirmed: those that are, with the confirmation.
-    stored: the first confirmed write.
+    owed_from: the first offset that the group may still have to get. Those below it are already checked, or lie before
+        the group's start. None until a leader has loaded the state.
+    deliveries: offset -> its highest delivery count.
+    ended: the offsets that a leader may treat as finished, even if it has not stored that yet.
+    confirmed: the offsets that are certainly finished, each with the event that confirmed its acknowledgement.
+    stored: the first confirmed acknowledgement. It proves that the share coordinator has stored a start offset.
     """
 
     owed_from: int | None = None
@@ -292,7 +297,7 @@ class ShareRecords(BaseChecker):
 
 
 def _allowed_start(loaded: ev.ShareLoaded, highest: int) -> int:
-    """Return the start offset of a loading, as far as the history allows it."""
+    """Return the start offset that a leader has loaded, but at most the `highest` that the history justifies."""
     return min(loaded.start_offset, highest)
 
 

@@ -148,7 +148,7 @@ class TieringProgress(RecoveryChecker):
     def _limit(self, local: ev.LocalSegments, recovery: Event, *settings: TopicSetting) -> int | None:
         """Return a setting's highest value since the recovery, or None for no limit.
 
-        If the first setting is -2, the second one applies.
+        A second setting is the fallback for the value -2, as retention.ms is for local.retention.ms.
         """
         values = self.state.settings.numbers(local.node, self.state.ledger.of(local).name, settings[0], recovery.index)
         if settings[1:] and values[-1] <= AS_WHOLE_LOG * (1000 if settings[0].timing else 1):

@@ -164,8 +164,9 @@ def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cau
 def _may_linger(state: SharedState, subject: FindingBasis, end: int) -> bool:
     """Whether a loss of records that were sent before the event with the index `end` can explain a finding.
 
-    It affects an id that was in use by then, until that id has committed a later transaction in the finding's places.
-    For a finding about an offset it lasts, because a real cluster does not show which offsets were used twice.
+    The loss affects each transactional id that was in use before `end`. The effect ends once that id has committed a
+    later transaction in all partitions that the finding is about. For a finding about a particular offset it never
+    ends, because a real cluster does not show which offsets were used twice.
     """
     if subject.since < end or not subject.ids or subject.offset or subject.position:
         return True

@@ -149,7 +149,11 @@ def overtaking(shared: SharedState, transaction: Transaction, key: str, expirati
 
 
 def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch: Appended) -> bool:
-    """Whether only this batch was verified, and the first went to another broker, or came before this one led."""
+    """Whether the transaction's first batch may have missed the leader that appended this later batch.
+
+    The partition must have had only one verification request in this transaction. Besides, the producer must have sent
+    the earlier batch to another broker, or this broker must have become the leader during the transaction.
+    """
     timeline, append = shared.timeline, batch.event
     requests = timeline.later(transaction.invocation.index, ev.TxnRequest, key=transaction.id)
     verified = sum(
@@ -189,7 +193,8 @@ def _unwritten(transaction: Transaction) -> list[str]:
 def _was_refused_by(transaction: Transaction, key: str) -> bool:
     """Whether this partition may have refused a batch of the transaction.
 
-    A batch without its verification is refused. That is abortable for a send, and fatal for offsets.
+    A leader refuses a batch whose verification it has forgotten. For offsets that error is fatal to the producer, so a
+    fatal error points to __consumer_offsets. Any other error points to the partitions of the unacknowledged sends.
     """
     if transaction.completion.fatal:
         return bool(transaction.completion.offsets) and topic_of(key) == OFFSETS_TOPIC

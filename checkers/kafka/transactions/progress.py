@@ -307,7 +307,7 @@ class TransactionProgress(AfterFaults):
     def _may_hold(self, invocation: Event, partition: str, final: FinalReadCommitted) -> bool:
         """Whether a transaction that never completed may have written the record at the last stable offset.
 
-        A real cluster does not show where it has written.
+        On a real cluster the history does not show where such a transaction has written, so any that had begun counts.
         """
         if invocation.index > final.call.completion.index:
             return False

@@ -217,7 +217,11 @@ class TransactionRequests(ExchangeChecker):
         self.report(TRUE_RESPONSE, message, response, (request.index, *([last.event.index] if last else ())))
 
     def _is_busy_without_work(self, seen: list[State | None], response: ev.TxnResponse) -> bool:
-        """Count a CONCURRENT_TRANSACTIONS. Return True once for each settled state in which it keeps being sent."""
+        """Count a CONCURRENT_TRANSACTIONS response, and return whether the coordinator keeps sending it needlessly.
+
+        It is needless if no change of this transactional id is in progress. The result is True only once for each
+        state, so that the violation is reported once.
+        """
         state, *others = seen
         if others or (state is not None and state.name in PREPARED):
             return False
@@ -241,7 +245,7 @@ class TransactionRequests(ExchangeChecker):
         )
 
     def _entitles(self, state: State | None, request: ev.TxnRequest) -> bool:
-        """Whether a coordinator in this state must not give the sender a final error."""
+        """Whether the request is valid in this state, so that the coordinator must not give a non-retriable error."""
         if state is None or (request.api == "init" and _sender(request).id < 0):
             return request.api == "init"
         if request.api in _VERDICTS and _decides(state, request):

@@ -120,7 +120,11 @@ class TransactionTimeouts(AfterFaults):
         return first.event.time_us + first.event.timeout_us + error_us
 
     def _idle_since_us(self, state: State, why: str) -> int:
-        """Return from when a timeout or an expiry counts. Until an append works, an id is as old as its request."""
+        """Return the time from which a transaction's timeout, or the expiry of its id, is measured.
+
+        That is usually the last update of the state. If the state's append may have failed, an expiry counts from the
+        first request that initialised the id.
+        """
         if why == "expired" and not self._is_in_memory(state):
             calls = self.state.timeline.earlier(state.event.index, ev.InitTransactions, key=state.event.key)
             return min((call.time_us for call in calls), default=state.event.time_us)
@@ -203,9 +207,10 @@ class TransactionTimeouts(AfterFaults):
             self.withdraw(HANGING, POSTPONED)
 
     def _had_id_since_us(self, event: ev.TxnStateWritten) -> int:
-        """Return when the broker got the block of the producer id that this write has taken, or 0 if it took none.
+        """If this write used a new producer id, return when the broker got that id's block; otherwise return 0.
 
-        An abort in the last epoch needs a new id, and so waits while the controller cannot be reached (KIP-890).
+        An abort needs a new producer id when the producer's epochs are exhausted (KIP-890). The broker gets blocks of
+        ids from the controller, so such an abort may be late while the controller cannot be reached.
         """
         promises = self.state.timeline.earlier(event.index, ev.Promise, node=event.node)
         of_ids = (promise for promise in promises if promise.what in ("producer id", "producer id block"))
@@ -294,7 +299,7 @@ class TransactionTimeouts(AfterFaults):
 
 
 def _pending_until_us(state: State, following: ev.TxnStateWritten) -> int:
-    """Return until when a replicated state kept the writer of the following one from changing the id.
+    """Return until when the coordinator had to wait for the append of `state` before it could write `following`.
 
     A deposed coordinator does not learn that its successor has replicated the state. It waits for the append's timeout.
     """

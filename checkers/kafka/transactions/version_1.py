@@ -84,9 +84,12 @@ def flawed_batches(timeline: Timeline) -> dict[str, Cause]:
 
 
 def _unasked_since(ends: Iterator[ev.AppEndTransaction], producer: tuple[int, int], commits: bool) -> int | None:
-    """Return the index of a producer's last acknowledged end, if only an older request can have made this decision.
+    """Find out whether only a delayed EndTxn can explain a coordinator's decision to commit or abort.
 
-    ends: the latest first.
+    That is so if the producer has not asked for this decision since its last acknowledged EndTxn, but has an earlier
+    request for it that was never answered. Return the index of that acknowledgement then, and else None.
+
+    ends: the events of the EndTxn requests before the decision, the latest first.
     """
     since, answered = None, 0
     for end in takewhile(lambda one: tuple(one.producer) == producer, ends):
@@ -107,7 +110,11 @@ def _as_cause(late: Event, what: str) -> Cause:
 
 
 def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
-    """Yield the start of each transaction that the first copy of an earlier one's request can have reached."""
+    """Yield the invocation of each transaction that a delayed request can have hit, with a clause for the message.
+
+    An earlier transaction of the same producer must have been held up by a fault for a whole request timeout. Its
+    client has then sent a request again, and the first copy may still have been on its way.
+    """
     producer = timeline.header.producer_properties
     timeout_us = int(producer.get("request.timeout.ms", _REQUEST_TIMEOUT_MS)) * 1_000
     faults = [fault for fault in timeline.all(ev.Injected) if fault.error is None and has_trait(fault.f, _DELAYS)]

@@ -41,12 +41,13 @@ class Reader:
     fields: the extra fields that the model reads.
     repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
     validate: raises HistoryError if the calls do not fit together. It may get only one call of each kind (`samples`).
-    negative_answers: the negative answers that the model understands, if there are any.
+    negative_answers: says which failures, such as "not found", the model checks as results; None if it checks none.
     add_gaps: adds notes and gaps for calls that can be read in more than one way, and for unused values. It must
         have nothing to say if no call has a value.
-    refine: changes the list of operations by what only the whole history shows.
-    answers: the meanings of commands' results that the model can check, each with the function that it then has.
-    answering: the conversions of those functions.
+    refine: edits the finished list of operations, for conclusions that need the whole history.
+    answers: for each meaning of a write's result that the model can check, such as "the previous value", the function
+        name that such a call is given.
+    answering: the conversion of each function that `answers` names.
     numbering: the commands that may return a number which is no part of the object, such as a revision.
     """
 
@@ -102,7 +103,10 @@ class Reader:
         return (has_values and self.add_gaps is not None) or has_answers(sample, self.answers, reading)
 
     def _interpreted(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None) -> tuple[list[Call], int]:
-        """Return the calls as the conversions take them, and the number of gaps before those of this model."""
+        """Prepare the calls for conversion: resolve synonyms, extract keys, and turn negative answers into results.
+
+        Also return how many gaps `reading` had before the model's `negative_answers` and `add_gaps` added theirs.
+        """
         spelled = self._function_synonyms(calls)
         for theirs, ours in spelled.items():
             reading.note(f"the function {theirs} is read as {ours}")

@@ -72,7 +72,11 @@ def _limited(spend: Spend, work: int) -> Spend:
 
 
 def _guess(problem: Problem) -> list[float]:
-    """Guess when each transaction committed: at its completion, or by its place in its session if that fits better."""
+    """Guess the order in which the transactions committed, as a sort key for each.
+
+    There are two candidates: the time of completion, and how far through its session a transaction is. The one is
+    chosen under which fewer reads come before the writes that they saw.
+    """
     transactions = problem.transactions
     by_time: list[float] = [
         transaction.call if transaction.ret is None else transaction.ret for transaction in transactions

@@ -136,7 +136,11 @@ class Precedence:
                     versions[source] = self._joined(key, starts)
 
     def _joined(self, key: Any, starts: list[int]) -> list[int]:
-        """Replace the readers by a junction, except those whose own write it would put before itself."""
+        """Link the readers of one version to a junction, and return the events that its next writer must follow.
+
+        Under serializability a transaction is a single event. A reader that also writes the key is then returned
+        separately, because the path through the junction could make it precede itself.
+        """
         ends = [self._junction()]
         for start in starts:
             if self.width == 1 and key in self.problem.written[start]:

@@ -38,7 +38,10 @@ def prune(graph: Precedence, guess: Sequence[float]) -> list[int]:
 
 
 def _link_updates(graph: Precedence, step: int) -> None:
-    """Put each write after the version that its transaction read. That needs no reachability, and no window."""
+    """Order each write after the version of that key which the same transaction has read.
+
+    These orders follow directly from the reads, so they are added without searching the graph.
+    """
     for node, sources in enumerate(paced(graph.problem.sources, graph.spend)):
         for key in graph.problem.written[node]:
             if (source := sources.get(key, INITIAL)) != INITIAL:

@@ -32,11 +32,11 @@ from fencepost.histories.text.plurals import count
 class Entry(NamedTuple):
     """One input of a pipeline, and what became of it.
 
-    name: its id, or nothing.
+    name: the input's hashed id; empty if it has none.
     record: None if the input is not in Kafka.
-    outputs: those with its id. One that a command has printed is None.
+    outputs: the outputs with the same id. An output outside Kafka, whose id `--output-ids` has printed, is None.
     is_unexplained: it was repeated without a crash or an error; or it was dropped, and only `--allow` accepts that.
-    topic: where its last output is, or nothing.
+    topic: the topic or other place of its last output; empty if it has none.
     """
 
     name: str
@@ -52,10 +52,11 @@ class Account:
 
     end: the last event of the history.
     entries: one for each input.
-    is_traced: ids relate the outputs to the inputs. With `--expect each` they must.
+    is_traced: outputs are matched with inputs by id, as always with `--expect each`. Otherwise only fetches and commits
+        show what became of an input.
     worked_to: by partition, the offset of the last input that has an output.
     late: the ids of the inputs that an outbox still has time to send.
-    gaps: why the absence of damage proves nothing.
+    gaps: the reasons why the verdict is UNKNOWN even if nothing wrong is found.
     """
 
     def __init__(self, sides: Sides, progress: ApplicationProgress, end: Event) -> None:
@@ -132,7 +133,8 @@ class Account:
     def _has_usable_ids(self) -> bool:
         """Whether outputs can be matched with inputs by id, although not each input needs an output.
 
-        A filter or a router keeps the ids. An aggregation need not, and its state may choose other inputs.
+        That works for a service that filters or routes records, because it keeps their ids. It may not work for an
+        aggregation: its outputs can have other ids, and its state can change which inputs get an output.
         """
         sides = self.sides
         if sides.gaps or sides.reader.app_header.expect == "final":
@@ -216,7 +218,11 @@ class Account:
         return Outcome.SKIPPED if position.has_passed(record.offset) else Outcome.PENDING
 
     def _abandoned_rows(self) -> list[str]:
-        """Return the rows of an outbox that its relay is done with."""
+        """Return the ids of the inputs outside Kafka, such as an outbox's rows, for which no more output is expected.
+
+        These are all inputs if the application has ended by itself without an error, or has sent nothing for the
+        recovery timeout. After a shorter silence, they are the inputs before the last one that has an output.
+        """
         sides, progress, rows = self.sides, self.progress, list(self.sides.inputs)
         sent_us = [
             send.sent.time_us for partition in sides.reader.of_topics(sides.pipeline.sinks) for send in partition.sends
@@ -237,7 +243,8 @@ class Account:
     def _late_inputs(self) -> set[str]:
         """Return the ids of the inputs that an outbox still has time to send.
 
-        A relay does not repeat a record that was acknowledged, so the loss of that is final.
+        An input whose record Kafka has acknowledged is not among them. The application will not send it again, so if
+        that record is missing, it is lost.
         """
         reader = self.sides.reader
         pipeline = self.sides.pipeline

@@ -46,10 +46,10 @@ class Routed(NamedTuple):
 class Flow(NamedTuple):
     """The inputs of a pipeline, or the HTTP requests, in the order in which they came.
 
-    name: is the same in the control.
-    source: how a message names them.
-    main_route: stands for the input before the faults, if there was none.
-    alternatives: the routes among which chance decides.
+    name: identifies the flow, so that it can be found in the run without faults.
+    source: how messages name the inputs, such as by their topic.
+    main_route: where inputs are assumed to go normally, if no input came before the faults.
+    alternatives: the outputs among which the service chooses at random.
     """
 
     name: str

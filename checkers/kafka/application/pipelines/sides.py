@@ -63,21 +63,23 @@ class Sides:
     """The inputs and the outputs of a pipeline.
 
     source, sink: how messages name the two sides.
-    inputs, outputs: by id. The outputs include the dead letters.
+    inputs, outputs: id -> the records with that id; None stands for an item outside Kafka. The outputs include the dead
+        letters.
     nameless: the inputs without an id.
     refused_requests: the number of HTTP requests that have failed, and have no output.
     aborted: the inputs of aborted transactions that have an output.
-    refused: the ids in the batches that the brokers refuse for good. A client gives them all the same error.
-    exempt: the ids for which any output is right, or none.
+    refused: the ids in the output batches that the brokers refuse permanently. A client fails all records of such a
+        batch, not only the offending one.
+    exempt: the ids that may have any output or none: those of `refused`, and of deliberately malformed inputs.
     optional: the ids that need no output.
     after_stop: the ids whose outputs the harness found only after it had stopped the application.
     keeps_last: the output has only the last input of each key.
-    alternatives: the outputs among which chance decides.
+    alternatives: the outputs among which the service chooses at random.
     most: how many outputs an input may have.
-    doubtful: the ids of the inputs whose outputs cannot be told.
-    unmatched: the number of outputs that belong to no input. Each may be that of an input which seems to be skipped.
+    doubtful: the ids for which it is unclear which output belongs to which input, as when two inputs share an id.
+    unmatched: the number of outputs that match no input. Each could belong to an input that appears to be skipped.
     gaps: why the ids cannot be relied on.
-    notes: name the records without an id that an unusual input explains.
+    notes: sentences about the records that lack an id for an expected reason, such as a poison pill.
     """
 
     def __init__(self, reader: ApplicationReader, pipeline: Pipeline) -> None:
@@ -242,10 +244,11 @@ class Sides:
         return ambiguous
 
     def _is_ambiguous(self, name: str) -> bool:
-        """Whether the outputs of an id that several inputs have cannot show that each input was processed once.
+        """Whether several inputs share this id in such a way that the output of one could hide the loss of another.
 
-        Equal records may have an output each. One for all is right only if they are copies of one write. Of requests
-        the history has only the ids, so it does not show whether they were equal.
+        That is so if the records differ. If they are equal, it is so only if they have some but too few outputs, and
+        different timestamps: equal timestamps mark a producer's retry, for which one output is enough. The history does
+        not show whether HTTP requests were equal, so their shared id is ambiguous as soon as it has an output.
         """
         if name in self.accepted:
             return name in self.outputs
