@@ -80,7 +80,10 @@ class CallTable(Sequence[Call]):
         return numbers
 
     def select(self, is_plain: Sequence[bool], splits_keys: bool) -> list[int]:
-        """Return the numbers of the calls whose kind is not plain, and of each key's first plain call to succeed."""
+        """Return the numbers of the calls that need interpretation (see `interpretation.samples`).
+
+        These are all calls of a kind for which `is_plain` is false, and for each key the first other call to succeed.
+        """
         others, first_returns = self._table.select(bytes(is_plain), splits_keys)
         return [*others, *first_returns.values()]
 

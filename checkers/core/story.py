@@ -22,7 +22,7 @@ class StoryStep(NamedTuple):
 
     first, last: the indexes of its first and last event.
     instance: the application instance that took the step, if any did.
-    topic: that of a write.
+    topic: the topic that was written to, if the step is a write.
     """
 
     first: int

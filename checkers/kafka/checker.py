@@ -109,7 +109,12 @@ class BaseChecker(EventRouter):
         return True
 
     def is_due(self, event: Event) -> bool:
-        """Whether an event of `due` calls for a check. It is asked at the end, and must not rely on the handlers."""
+        """Whether this event means that the checker must have made at least one check.
+
+        `due` maps each rule to the classes of event that call for a check. Override this to exclude some of those
+        events. The suite calls it at the end, to detect a checker that has silently checked nothing. So it must not
+        depend on state that the checker's own handlers have built.
+        """
         return event.process is None or event.type == OK
 
     @property
@@ -152,7 +157,8 @@ class BaseChecker(EventRouter):
         others: the indexes of earlier events that show it.
         node, key: what it is about; by default the event's.
         records, details: the application's records and the other things that the message names, as data.
-        is_on_one_branch: metadata that a quorum has forgotten cannot explain the finding.
+        is_on_one_branch: the finding stands even if the quorum has lost its disks and committed different metadata
+            afterwards, so that loss does not excuse it.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.

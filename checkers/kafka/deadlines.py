@@ -48,8 +48,8 @@ class Deadline:
     """The time limit of a rule.
 
     expected, actual: for the message, what must happen and what is the case until then. Both may use {node} and {key}.
-    needs: returns alternatives, of which one must be healthy. Without any, the rule does not apply at the moment.
-        By default, only the clock's own node is needed.
+    needs: returns, for a clock, alternative sets of nodes. The clock runs while at least one set is healthy. If it
+        returns no set, the rule does not apply at the moment. By default, only the clock's own node is needed.
     """
 
     rule: Rule
@@ -134,7 +134,10 @@ class DeadlineChecker(BaseChecker):
             self._outcomes[name] = reason
 
     def reconsider(self) -> None:
-        """Note that an event of `frequent` has changed what a deadline needs."""
+        """Have all deadlines computed again.
+
+        Call this if an event of a kind in `frequent` has changed which nodes a deadline needs.
+        """
         self._next_us = self._earliest_us = 0
 
     def reconsider_key(self, key: str) -> None:

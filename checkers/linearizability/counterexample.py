@@ -19,8 +19,8 @@ class LocatedOperation(Operation):
     """An operation with what its history says about it.
 
     indexes: those of its invocation and of its completion.
-    is_query: a result of nil is an answer.
-    has_times: otherwise its times are only positions.
+    is_query: the operation is a read, so messages show its result even if that is nil.
+    has_times: False if the history has no times, so that `call` and `ret` are positions in it.
     """
 
     indexes: tuple[int, int | None] | None = None

@@ -69,7 +69,10 @@ class Track(Generic[T]):
         return [(event, self.at(event.index)) for event in self._events()]
 
     def spans(self, view: Callable[[T], V | None], end_us: int) -> list[tuple[int, int, V]]:
-        """Return (from_us, to_us, value) for each interval in which a view of the state has one value, except None."""
+        """Return (from_us, to_us, value) for each interval in which `view(state)` keeps the same value.
+
+        Intervals whose value is None or otherwise false are left out. The last interval ends at `end_us`.
+        """
         starts: list[tuple[int, V | None]] = []
         for value, changes in groupby(self.changes(), lambda change: view(change[1])):
             first_event, _ = next(changes)

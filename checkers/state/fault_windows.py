@@ -61,7 +61,7 @@ class FaultEnds(Generic[K]):
     link is affected until 5 s.
 
     until_us: what is affected -> the end of the last effect on it.
-    kinds: -> the kind of fault with that effect.
+    kinds: what is affected -> the kind of the fault whose effect on it ends last.
     """
 
     def __init__(self) -> None:
@@ -76,7 +76,7 @@ class FaultEnds(Generic[K]):
     def add(self, fault: ev.Injected, affected: Iterable[K], after_us: int = 0, can_remain: bool = False) -> None:
         """Note a fault whose effect outlasts it by `after_us`.
 
-        can_remain: a permanent fault never ends here.
+        can_remain: if the fault is permanent, its effect never ends. With False, it ends after the fault's duration.
         """
         until_us = FOREVER_US if can_remain and fault.remains else fault.time_us + fault.duration_us + after_us
         effect = (until_us, fault.f, fault.fault, after_us)

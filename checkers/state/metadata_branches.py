@@ -109,7 +109,10 @@ class MetadataBranches(EventRouter):
         return [_branch(end) for end in (*self._abandoned, self._head)]
 
     def of(self, node: int) -> list[Branch] | None:
-        """Return what each role of a node has applied. None: it has an image that no controller has reported."""
+        """Return the metadata batches that a node has applied: one list for each of its roles, broker or controller.
+
+        Return None if the node has a metadata image that no controller has reported, so that its branch is unknown.
+        """
         digests = [self._digests.get((node, role)) for role in self._roles_of(node)]
         if any(digest is not None and digest not in self._batches for digest in digests):
             return None

@@ -243,7 +243,8 @@ class MetadataView(EventRouter):
     def fewest_replicas(self, name: str, partition_epoch: int) -> int:
         """Return the fewest replicas that a partition has had in that partition epoch or since.
 
-        A ZooKeeper-mode controller tells the leader the target of a complete reassignment before it stores that.
+        When a reassignment completes, a ZooKeeper-mode controller sends the leader the final replicas before it writes
+        them to ZooKeeper. So that smaller number counts as soon as all of them are in the ISR.
         """
         state = self.partitions[name]
         is_told = self._has_zookeeper and set(state.replicas) <= {*state.isr, *state.removing}
@@ -300,7 +301,11 @@ class MetadataView(EventRouter):
             self._apply_new_records(event)
 
     def _note_contradiction(self, event: Event, offset: int, topic_id: str) -> None:
-        """Take a record that the view does not have at its offset. Only a different record there contradicts it."""
+        """Handle a reported record that does not match what the view has at its offset.
+
+        If the view has another record there, the quorum has lost committed metadata. That event and the affected topics
+        are then noted. If the view has no record there, the report proves no loss.
+        """
         if self.contradicted is None and offset in self._records:
             self.contradicted = event.index
             self.forgotten.update(old.get("topic_id") for at, (_, old) in self._records.items() if at >= offset)

@@ -67,7 +67,13 @@ class RemoteTier:
         return offset
 
     def catch_up_since_us(self, name: str, follower: int) -> int:
-        """Return since when tiered storage has not kept a follower of `orders-0/<topic id>` from catching up."""
+        """Return the time from which tiered storage no longer delays a follower's catching up; 0 if it never did.
+
+        A follower that is behind its leader's local log must first rebuild its state from the remote store. For it,
+        this is since when it can read that store, and afterwards the time of the rebuild.
+
+        name: the partition, as `orders-0/<topic id>`.
+        """
         state = self._state
         partition = state.ledger.partitions.get(name) if self._header.has_simulated_store else None
         if partition is None or not partition.copies or partition.newest is None:

@@ -41,7 +41,11 @@ class LogEntry:
 
 
 class Durable(NamedTuple):
-    """A replica must have synced the records below `end_offset`, as `event` shows. why: a clause for messages."""
+    """The offset up to which a replica must have synced its log.
+
+    why: a clause for messages that says why it had to sync.
+    event: the event that shows it.
+    """
 
     end_offset: int = 0
     why: str = ""

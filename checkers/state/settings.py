@@ -191,7 +191,10 @@ class BrokerSettings(EventRouter):
 
 
 def _values(committed: list[_Version], receipts: list[_Receipt], name: str, since: int) -> list[str | None]:
-    """Return the values of one level from the event `since` on. None stands for a value that is not set."""
+    """Return the values of a setting that a broker can have held at one level, from the event `since` on.
+
+    A level is the topic, the broker, or the cluster's default. None means that the setting is not set there.
+    """
     versions: list[_Version] = []
     for receipt in reversed(receipts):
         versions += receipt.versions

@@ -152,7 +152,10 @@ class Survivors:
         return NO_CAUSE
 
     def seen_home(self, transactional_id: str) -> str:
-        """Return an id's partition on a real cluster, or only the topic if that was not polled."""
+        """Return the partition of __transaction_state that stores a transactional id on a real cluster.
+
+        If no poll has shown that topic, its number of partitions is unknown, and the result is only the topic's name.
+        """
         keys = {
             seen.key for seen in self._state.timeline.all(ev.LeaderSeen) if topic_of(seen.key) == TRANSACTIONS_TOPIC
         }

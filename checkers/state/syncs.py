@@ -27,7 +27,7 @@ from fencepost.histories.text.durations import seconds
 
 
 class _Write(NamedTuple):
-    """The last entry of a log at an event, from which on it waits for the periodic sync."""
+    """A write that waits for the periodic sync: the log's last entry, and the event since which it has waited."""
 
     entry: LogEntry
     event: Event

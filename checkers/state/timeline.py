@@ -165,7 +165,10 @@ class Timeline(EventIndex):
         return None if registered is None else next((e for e in attached if e.session == registered.session), None)
 
     def successions(self) -> dict[str, list[ev.Observation]]:
-        """Return the events in which nodes took a role in a newer epoch: `CONTROLLER`, `ENSEMBLE`, or a partition."""
+        """Return, for each leading role, the events in which a node took it over in a newer epoch.
+
+        The keys are `CONTROLLER`, `ENSEMBLE` for ZooKeeper's leader, and a partition's name for its leader.
+        """
         found: dict[str, list[ev.Observation]] = {}
         # role -> (topic id, highest epoch). The epochs of a recreated topic begin again.
         epochs: dict[str, tuple[str | None, int]] = {}

@@ -87,7 +87,8 @@ class FinalReadCommitted(NamedTuple):
     def held_at(self) -> range:
         """The offsets at which the open transaction that holds the read back may begin.
 
-        The transaction still holds reads back after its first record has expired.
+        That is normally the last stable offset. If that equals the log start offset, retention may have deleted the
+        transaction's first record, so any earlier offset is possible too.
         """
         return range(0 if self.stable == self.start else self.stable, self.stable + 1)
 

@@ -45,7 +45,10 @@ class WallClocks:
         return ClockOffsets(lowest_us, highest_us)
 
     def error_us(self, nodes: Iterable[int], from_us: int, until_us: int) -> int:
-        """Return by how much a duration can be wrong whose two ends any of these nodes have read in this interval."""
+        """Return the largest error that clock faults can cause in a duration measured within this interval.
+
+        The duration's start and end may each have been read from the wall clock of any of these nodes.
+        """
         if not self._faults():
             return 0
         offsets = [self.offsets(node, from_us, until_us) for node in dict.fromkeys(nodes)] or [ClockOffsets(0, 0)]

@@ -41,9 +41,9 @@ _OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATI
 class _Route:
     """Where the events of one kind go.
 
-    events: those that have taken it.
+    events: the events of this kind so far.
     handlers: in the order of their calls.
-    owners: for each, a checker or the name of a part of the shared state.
+    owners: handler -> the checker that it belongs to, or the name of its part of the shared state.
     """
 
     __slots__ = ("events", "handlers", "owners")
@@ -59,7 +59,8 @@ class CheckerSet:
 
     data: the header.
     checkers: the classes to choose from.
-    user_rules: with their code. One that only the header names leaves its claim open.
+    user_rules: the rules that the user has written. If the header names one that is not given here, it cannot run, and
+        the verdict is not VALID.
     """
 
     def __init__(
@@ -141,7 +142,9 @@ class CheckerSet:
         )
 
     def passes_as_prefix(self) -> bool:
-        """In place of `finish`, for a history that is cut short: whether the checks that wait for the end find nothing.
+        """Finish a history that was cut short, and return whether no checker has found a violation or crashed.
+
+        Call this instead of `finish`.
 
         The final reads and the recovery are missing, so claims stay open, and this is no verdict.
         """

@@ -146,9 +146,10 @@ class NameMapping:
             self.fields["", normalize_name(theirs.lstrip(":"))] = target
 
     def field(self, name: Any, side: str = "", known_as: str | None = None) -> str | None:
-        """Return the target of a field on this side of an operation, or None if the user did not map it.
+        """Return what `--field` says to read a field as, or None if the user has not mapped it.
 
-        known_as: our name for this spelling. It also matches where messages suggest it, such as `error` for `Err`.
+        known_as: Fencepost's own name for the field, such as `error` for `Err`. For the names that messages suggest, an
+            option that uses this name matches too.
         """
         small = normalize_name(str(name))
         found = self.fields.get((side, small)) or self.fields.get(("", small))

@@ -194,7 +194,10 @@ class _Reader:
         return fields
 
     def _plan(self, names: list[str], side: str) -> list[str]:
-        """Return our name for each field. Of two with one meaning, prefer the user's choice, then our own name."""
+        """Return Fencepost's name for each of the file's fields.
+
+        If two fields would get the same name, the one that `--field` maps wins, and then the one that already has it.
+        """
         table, mapping = _TABLES[side], self._lines.reading.names
         chosen = {name: mapping.field(name, side, table.get(normalize_name(name))) for name in names}
         targets: dict[str, str] = {}

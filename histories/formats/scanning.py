@@ -40,9 +40,12 @@ class Scanner:
         self._native = compiled.extension().Scanner(HistoryOp, {}, _is_extra, lines.reading.shares_values, *notation)
 
     def batches(self, position: Callable[[], int]) -> Iterator[tuple[list[HistoryOp], Iterator[tuple[int, Any]]]]:
-        """Yield the next ordinary lines: some as events, and then those that need interpretation as numbered maps.
+        """Read ordinary lines for as long as there are any, and yield them in batches.
 
-        position: returns the index of the next event, in case that it has none.
+        A batch has two parts: the events that the C code could build by itself, and then (line number, fields) for the
+        lines that Python must still interpret.
+
+        position: returns the index to give the next event if its line has none.
         """
         lines, reading = self._lines, self._lines.reading
         events: list[HistoryOp] = []

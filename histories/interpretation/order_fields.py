@@ -348,7 +348,10 @@ def _times(lines: Sequence[HistoryOp], name: Any, has_times: bool) -> _Times:
 
 
 def _grows(times: _Times) -> bool:
-    """Return whether the values vary and grow in each process. Without processes, a few may fall, at each new log."""
+    """Return whether a field's values vary, and never decrease within a process.
+
+    If the lines name no process, up to a quarter may decrease, because the file may join the logs of several clients.
+    """
     latest: dict[Any, int | Decimal] = {}
     falls = 0
     for line, time in times:

@@ -148,14 +148,19 @@ class Columns:
             raise NotCoveredError
 
     def end_plume(self, is_zero_initial: bool) -> tuple[bool, bool]:
-        """Return whether transactions keep the file's numbers, and whether a read of 0 became one of nil."""
+        """Finish reading a file in Plume's format.
+
+        Return two flags: whether the transactions keep the numbers that the file gives them, and whether some read of 0
+        was taken for a read of the initial state.
+        """
         has_own_numbers, has_zeros = self._history.end_plume(is_zero_initial)
         return has_own_numbers, has_zeros
 
     def finish(self, initial: Any, are_reads_repeatable: bool) -> Counts:
         """Find the writer of each read. `suspects` then has the anomalies that a single read shows.
 
-        A history that may have a gap in its evidence is not covered.
+        Raises NotCoveredError if the history may be too little evidence for VALID, for example because no read shows
+        another transaction's write. The Python code then decides.
         """
         found = self._history.finish(initial, are_reads_repeatable)
         if found is None or not (counts := Counts(*found)).observing:
@@ -163,7 +168,10 @@ class Columns:
         return counts
 
     def look_for(self, kind: str) -> None:
-        """Replace the suspects by those of an anomaly of `LEVELS`, or of one that its level forbids too."""
+        """Search for one kind of anomaly of `LEVELS`, and make its transactions the new `suspects`.
+
+        They may instead show another anomaly that the same isolation level forbids.
+        """
         self._history.check(_KINDS.index(kind.removesuffix(PROCESS)), kind.endswith(PROCESS))
 
     def suspects(self) -> list[Transaction]:

@@ -108,7 +108,11 @@ class DependencyGraph:
             self._link_each_other(both, writers)
 
     def _link_each_other(self, nodes: list[int], evidence: Mapping[int, EdgeReason]) -> None:
-        """Link the nodes half against half, because a single junction would link each node to itself."""
+        """Add an rw edge from each of these transactions to every other.
+
+        One junction for all would also give each a path to itself. So the list is split in two, the halves are linked
+        with each other, and each half is split again.
+        """
         if len(nodes) > 1:
             halves = nodes[: len(nodes) // 2], nodes[len(nodes) // 2 :]
             for half, other in (halves, halves[::-1]):

@@ -34,7 +34,10 @@ class ListOrder:
         self._last = {key: elements[-1:] for key, (elements, _) in self.longest.items()}
 
     def preceding(self, key: Any, element: Any) -> Elements:
-        """Return the previous element as a 1-tuple, or () for the first. An unread element follows the last read."""
+        """Return the element that precedes this one in the key's list, as a 1-tuple; () if it is the first.
+
+        An element that no read shows is taken to follow the last element of the longest read.
+        """
         preceding: Elements | None = self._preceding.get(key, {}).get(element)
         return self._last.get(key, ()) if preceding is None else preceding
 

@@ -130,9 +130,11 @@ class _Check:
         return VisibilityExplanation(self._seen, self._kind, self._parents, lists=self._lists, spend=self._spend)
 
     def _disordered(self, constraints: list[Visible]) -> dict[int, int]:
-        """Return transaction -> the start of its range, for the ranges of the order that violated constraints span.
+        """Find the ranges of the guessed commit order that can contain a cycle.
 
-        Every other edge leads forward in the order, so each cycle lies within one such range.
+        A constraint that points backward in that order spans a range, and overlapping ranges are merged. All other
+        edges point forward, so every cycle lies within one range. Return, for each transaction in a range, the position
+        at which its range starts.
         """
         spans = sorted((self._place[read.source], self._place[writer]) for writer, read in constraints)
         floors: dict[int, int] = {}

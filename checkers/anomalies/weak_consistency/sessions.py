@@ -178,7 +178,11 @@ def _count(
 def _required_order(
     register: Register, constraints: Constraints, observed: Constraints | None, chains: _Chains, spend: Spend
 ) -> OrderConstraints:
-    """Build the constraints between values. A chain is one node, represented by its first value."""
+    """Build the ordering constraints between a register's values.
+
+    Values that compare-and-sets have linked into a chain must stay adjacent. So each chain is a single node, named by
+    its first value.
+    """
 
     def node(value: Hashable) -> Hashable:
         return chains[value][0] if value in chains else value

@@ -129,7 +129,11 @@ def _other_limits(
 
 
 def without_repeated_keys(reader: ApplicationReader) -> Iterator[str]:
-    """Yield the topics that have refused a write, and in which no two different records have one key."""
+    """Yield the topics in which the order of a key's records was not tested, although a write was refused.
+
+    A retry after a refusal can reorder records. That shows only if two different records have the same key, and in
+    these topics none do.
+    """
     refused = (answer for answer in reader.errors if isinstance(answer, AppProduce) and answer.type == FAIL)
     for topic in dict.fromkeys(topic_of(answer.key) for answer in refused):
         sends = [send for partition in reader.of_topics([topic]) for send in partition.sends]

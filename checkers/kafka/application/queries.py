@@ -183,7 +183,10 @@ class ApplicationReader(RequestReader):
 
     @cached_property
     def flawed(self) -> dict[Send, Cause]:
-        """The sends whose transaction a known flaw of the protocol has ended. Ask only at the end of the history."""
+        """The sends whose transaction a delayed EndTxn has ended (KAFKA-17754), each with that cause.
+
+        The result is cached, so read it only at the end of the history.
+        """
         return {self._sends[name]: cause for name, cause in flawed_batches(self.state.timeline).items()}
 
     def flaw_behind(self, ids: Iterable[str]) -> Cause:

@@ -57,7 +57,8 @@ class Contents(NamedTuple):
 class Window:
     """The time in which a fault was active.
 
-    held_us: until when it has held an answer of a dependency back, which may be after its end.
+    held_us: until when its effect lasts, which may be after `end_us`: a dependency's answer is still delayed, or real
+        brokers have not recovered yet.
     """
 
     event: ev.Injected

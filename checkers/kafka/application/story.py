@@ -312,7 +312,7 @@ class _Teller:
     def _calls(self, deliveries: Sequence[Read], commits: Sequence[tuple[int, ev.AppCommit]]) -> Iterator[StoryStep]:
         """Yield the calls to dependencies that were made while this record was being processed.
 
-        commits: each with its distance from the record, which is above 0 if it has passed the record.
+        commits: (distance, commit) pairs. The distance is positive if the committed offset is beyond the record.
         """
         end = min((commit.index for distance, commit in commits if distance > 0 and commit.type == OK), default=NEVER)
         reached = {

@@ -154,9 +154,10 @@ class ApplicationWrites(Guarantees):
     ) -> None:
         """Report a finding, or note it if `--allow` accepts it.
 
-        topics: by default that of its partition.
-        is_unexplained: as in a pipeline's `PipelineDamage`.
-        teller: the view `by_tokens`, if the finding's ids come from that.
+        topics: the topics for which `--allow` can accept it; by default the topic of the finding's partition.
+        is_unexplained: the finding is about duplicates that no crash or error explains.
+        teller: the reader in which to look up what happened to the record. For an undeclared output, pass `by_tokens`,
+            because records have other ids there.
         """
         if damage is None:
             return

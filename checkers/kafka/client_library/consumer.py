@@ -259,7 +259,8 @@ def compare_consumers(reports: Reports) -> Comparison:
 def _false_commits(instance: Instance) -> Iterator[Damage]:
     """Find the offset commits that the library reported as successful, and that no coordinator has accepted.
 
-    A library may merge commits, or leave out one that it has made before. So a later offset will do.
+    A library may merge commits, or skip one that it has made before. So it is enough that a coordinator has accepted
+    the same offset or a higher one from this instance.
     """
     accepted: dict[str, int] = {}
     for event in instance.reading:

@@ -205,7 +205,8 @@ class RemainingWork:
     def _behind_transactions(self, key: str) -> Wait | None:
         """Return the record of a transactional topic that the consumer has yet to return, if any.
 
-        Only here must a consumer pass markers and aborted records. A record is due once a fetch has brought it.
+        Only in such a topic does the test show whether a consumer gets past transaction markers and aborted records.
+        The time limit starts when a fetch has delivered the record, because an open transaction may hold it back.
         """
         goal, steps = self._first_write(key), self._reports.advances[key]
         if goal is None or (wait := self._behind(goal, key, _RETURN, steps)) is None:
@@ -227,7 +228,7 @@ class RemainingWork:
     def _behind(self, goal: Send, key: str, action: str, steps: Sequence[tuple[int, int]]) -> Wait | None:
         """Return a client's unfinished work in a partition, or None if it has passed the batch `goal`.
 
-        steps: the offset that was reached, and when.
+        steps: the client's progress in the partition, as (offset reached, time) pairs.
         """
         assert goal.promise is not None
         assert goal.offset is not None

@@ -103,7 +103,10 @@ class DenialEnforced(BaseChecker):
 
     @handles()
     def _on_broker_state(self, event: ev.BrokerState) -> None:
-        """Wait for an added broker too. It registers after the denials that are in force, and so it applies them."""
+        """Add a new or restarted broker to those that must apply a DENY ACL before it counts as in force.
+
+        ACLs that are already in force stay so: the broker registers after them, and applies them before it serves.
+        """
         self._applied.setdefault(event.node, 0)
         self._stopped.discard(event.node)
 

@@ -96,7 +96,10 @@ class ConsistentRead(BaseChecker):
             self._note(*self._likeliest(places), event)
 
     def _likeliest(self, places: list[tuple[PartitionLedger, LogEntry]]) -> tuple[PartitionLedger, LogEntry]:
-        """Choose among copies of a record at one offset: the committed one, the newest leader's, or the last."""
+        """Choose which log entry a client has read, if its record was written at that offset more than once.
+
+        Prefer the committed entry, then the one that the newest leader started with, and then the last.
+        """
         for partition, entry in places:
             if partition.is_committed(entry):
                 return partition, entry

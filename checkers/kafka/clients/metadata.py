@@ -313,7 +313,10 @@ def _may_be(write: _Write, record: _Record) -> bool:
 
 
 def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
-    """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
+    """Whether the record may come from an earlier attempt of this write, which took effect after its retry.
+
+    The client gave that attempt up, but the broker that had received it could still carry it out.
+    """
     success = write.success
     if success is None or not success.may_act_later or record.committed.index < success.index:
         return False

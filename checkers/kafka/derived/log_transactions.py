@@ -114,7 +114,11 @@ class LogTransactions:
         self._batches.note(event, log.entries)
 
     def highest_stable_offset(self, key: str, log: ReplicaLog) -> int:
-        """Return the replica's last stable offset, if it knows nothing of the records that it has skipped."""
+        """Return the highest last stable offset that the replica may correctly have.
+
+        Each open transaction is taken to begin at its first record that this replica has. It may not know of earlier
+        ones that were compacted away or that it never fetched.
+        """
         high_watermark = log.high_watermark or 0
         unstable = self.of(key, log).unstable(high_watermark)
         return max(log.start, min([high_watermark, *(transaction.first_kept(log) for transaction in unstable)]))

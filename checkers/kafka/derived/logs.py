@@ -184,7 +184,7 @@ class DerivedFromLogs(RowChecker):
     def _forget_expiries(self, log: ReplicaLog) -> None:
         """Discard the replays of a log if producers have expired in them.
 
-        A replica that replays its log has the expired producers again.
+        When a broker rebuilds its producer state from the log, the producers that had expired come back.
         """
         if log in self._replays and self._replays[log].expired:
             del self._replays[log]

@@ -95,7 +95,8 @@ class Images(RowChecker):
     def _check_on_branch(self, event: ev.DerivedState) -> None:
         """Compare a node's image with a replay of the branch of the metadata log that it has applied.
 
-        A report does not name its role, so that of a combined node may fit either.
+        A node that is both broker and controller has two images. The report does not say which it is, so it may match
+        either.
         """
         branches = self.state.branches.of(event.node)
         if branches is None:

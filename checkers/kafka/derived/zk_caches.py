@@ -47,7 +47,12 @@ _MIRRORED = {
 
 
 class _Known(NamedTuple):
-    """What a cache must have: the rows with these prefixes as they were at a time, but for the `unsettled` ones."""
+    """The part of the metadata that a cache must be up to date with.
+
+    prefixes: the rows whose names begin with one of these are compared.
+    until_us: the cache must reflect their changes up to this time.
+    unsettled: the rows that are left out.
+    """
 
     prefixes: tuple[str, ...]
     until_us: int

@@ -85,7 +85,10 @@ class GroupTracker(EventRouter):
 
     @handles()
     def _on_heartbeats(self, event: ev.GroupHeartbeats) -> None:
-        """Note a pipeline's worker that reports nothing. It has no polls that would show that."""
+        """Note a group member whose partitions the history does not show: a worker of a transactional pipeline.
+
+        Such a worker records no separate polls, so its heartbeats are the only sign that it is in the group.
+        """
         is_worker = event.sending and (event.key, event.node) in self._workers
         if is_worker and all(consumer.node != event.node for consumer in consumers_of(self._state, event.key)):
             self.groups.setdefault(event.key, GroupActivity(event)).unobserved.add(event.node)

@@ -61,7 +61,10 @@ class MovedOffsets:
         return invocation
 
     def note_tombstone(self, event: ev.Tombstone) -> None:
-        """Note the removal of an offset. That of a deleted topic can come late, when a new topic has the name."""
+        """Note that a coordinator has deleted an offset because its topic was deleted.
+
+        That can happen so late that it removes the offset of a new topic with the same name.
+        """
         self._moves[event.key, event.of or ""].append(_Move(event.index, event.index, reason=DELETED_TOPIC))
 
     def finish(self) -> None:

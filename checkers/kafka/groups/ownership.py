@@ -102,7 +102,8 @@ class Ownership(ConsumerChecker):
     def _may_differ(self, topic: str, earlier: ev.ConsumerRebalanced, later: ev.ConsumerRebalanced) -> bool:
         """Whether two assignments may mean different topics of one name.
 
-        A classic member is not told the id. It is the one that the coordinator had in that member's epoch.
+        A classic member is not told topic ids. For it, the ids that the coordinator has had since that member's epoch
+        are used.
         """
         if not self.state.requests.deletions(topic):
             return False

@@ -217,7 +217,10 @@ class ClientGuarantees(Guarantees):
                 self.found(rule, damage)
 
     def _check_later_records(self, partition: Partition, losses: Losses) -> None:
-        """If each loss has a known reason, check that the other acknowledgements and reads still fit the log."""
+        """Check the offsets of a partition's acknowledgements and reads, although it has lost records.
+
+        This is done only if every loss is a loss by design, so that those losses cannot hide a violation.
+        """
         if all(self.reader.why_replaced(partition, one.send.records[one.place]).reason for one in losses.lost):
             damage = reads.find_contradiction(partition, self.reader)
             if damage is not None and damage.cause.reason is None:

@@ -84,7 +84,10 @@ class Damage(NamedTuple):
 
 
 def unless_flaw(blame: Blame, cause: Cause, send: Send) -> Blame:
-    """Blame the protocol instead if its flaw has hit an application's send. For other sends it is only suspected."""
+    """Return `blame`, or blame Kafka's protocol if the cause is a known flaw that hit an application's send.
+
+    For the sends of Fencepost's own clients the flaw is only a suspicion, so `blame` stays.
+    """
     return Party.PROTOCOL.blamed() if cause.is_flaw and send.name is not None else blame
 
 

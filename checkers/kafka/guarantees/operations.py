@@ -136,7 +136,10 @@ class OperationReader(Reader):
         return {record for read in self.reads.get(key, ()) for record in read.records}.difference(sent)
 
     def final_reads_after(self, key: str, send: Send) -> list[tuple[Event, ev.FinalRead]]:
-        """Return the last of a partition's `finals` at each isolation level, if it began after the send's answer."""
+        """Return the final reads that must reflect this send, as (invocation, completion) pairs.
+
+        Of the partition's final reads that began after the send was answered, the last at each isolation level counts.
+        """
         answered = (send.answer or send.sent).index
         later = [(asked, read) for asked, read in self.finals if read.key == key and asked.index > answered]
         last = {is_read_committed(asked): asked.index for asked, _ in later}

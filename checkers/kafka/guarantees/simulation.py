@@ -184,8 +184,9 @@ class SimulationReader(OperationReader):
     def _leaders_log(self, ledger: PartitionLedger, sends: dict[str, Send]) -> Log:
         """Return the log of the newest leader. If a fault or a deletion has taken it, return it as it was before.
 
-        The `Log` must have the records that were promised before the event `began`. So a topic that was removed without
-        a request gets an empty log, in which all records are lost, and `began=0` demands nothing.
+        The caller requires the log to have every record that was acknowledged before the event `Log.began`. There are
+        two special cases. A topic that was removed without a request gets an empty log, so all its records count as
+        lost. A partition that never had a leader gets `began=0`, so nothing is required of it.
         """
         removal = self.state.metadata.removed.get(ledger.topic_id)
         end = NEVER
@@ -280,7 +281,11 @@ class SimulationReader(OperationReader):
     # --- reads --------------------------------------------------------------------------------------------------------
 
     def _place_reads(self, key: str, reads: list[Read], partitions: dict[str, Partition]) -> None:
-        """Give each read to its topic. It is split at lost records, because leaving them out would look like a skip."""
+        """Add each read to the partition that it came from. A recreated topic has several with the same key.
+
+        Records whose loss is already known are left out. The read is split in two there, because the hole would
+        otherwise look as if the consumer had skipped them.
+        """
         pairs = dict.fromkeys(pair for read in reads for pair in zip(read.offsets, read.records, strict=True))
         places = {pair: self._find(key, *pair) for pair in pairs}
         known = {(ledger.name, offset) for (offset, _), ledger in places.items() if ledger is not None}

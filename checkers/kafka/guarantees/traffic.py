@@ -231,9 +231,9 @@ class Reader(EventRouter):
         return None
 
     def may_overtake(self, one: Stored, other: Stored, is_made_again: bool) -> bool:
-        """Whether a record of a partition could have been written before the other without any fault.
+        """Whether `one` may legitimately be in the log before `other`, because the two have no required order.
 
-        is_made_again: the application, and not its library, has repeated the other.
+        is_made_again: the application itself, and not its client library, has sent `other` again.
         """
         return False
 
@@ -242,7 +242,11 @@ class Reader(EventRouter):
         return NO_CAUSE
 
     def why_unaware(self, partition: Partition, first: Stored, second: Stored) -> Cause:
-        """Return what can explain that a leader wrote the later of a producer's records unaware of the other."""
+        """Return why the leader that wrote the later of two records of a producer did not know of the earlier one.
+
+        That happens if, as a follower, it had discarded its log and started over beyond that record. It then lacks the
+        producer state with which to detect a duplicate or a wrong order. Otherwise return `NO_CAUSE`.
+        """
         earlier, later = sorted((first.offset, second.offset))
         appends = self.state.timeline.all(ev.LogAppend, key=partition.key)
         causes = (

@@ -147,7 +147,10 @@ def stale_change(event: ev.Observation, scope: Scope, epoch: int, seen: SeenEpoc
 
 
 def _admitted(report: ev.Observation, obeyed: ev.StaleObeyed) -> tuple[int | None, int | None] | None:
-    """Return the request's epoch and the receiver's own, if the report has those of the obeyed message's kind."""
+    """Return (the request's epoch, the receiver's epoch) from a node's own report of a request.
+
+    The epochs are of the kind that `obeyed` is about, such as leader epochs. None if the report lacks that kind.
+    """
     match report, obeyed.kind:
         case ev.RequestAccepted(), EpochKind.CONTROLLER:
             return report.controller_epoch, report.local_controller_epoch

@@ -131,9 +131,10 @@ class CommitRequests(ExchangeChecker):
 
     @handles()
     def _check_expiry(self, event: ev.OffsetExpired) -> None:
-        """Check that an offset was kept for its retention, going by the last plain commit in the coordinator's log.
+        """Check that an offset did not expire before its retention was over.
 
-        A later commit in a transaction may have replaced that one, if it was not aborted. So the earliest limit counts.
+        The retention counts from the last non-transactional commit in the coordinator's log, or from a later
+        transactional one, which may or may not have been aborted. The expiry passes if any of these was old enough.
         """
         log = self.state.ledger.named[event.partition].replica(event.node)
         possible: list[_Commit] = []

@@ -59,7 +59,11 @@ class KafkaStore:
             insort(self._commits.setdefault((event.key, event.of), []), Commit(position, NONE_COMMITTED, event))
 
     def acknowledge(self, offsets: Mapping[str, int] | None, answer: ev.CommitOffsets) -> list[Commit]:
-        """Mark the last request with these offsets at the answer's record. Return a commit of each such request."""
+        """Mark as acknowledged the commits of the request that a client's `ok` answers.
+
+        The request is identified by its offsets, and by its record's offset in __consumer_offsets. If several requests
+        match, the last is marked. Return one commit of each matching request.
+        """
         requests = self._records.get((answer.key, answer.record_offset), ())
         matches = [commits for sent, commits in requests if sent == offsets]
         if not matches:

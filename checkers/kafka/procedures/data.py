@@ -80,7 +80,7 @@ class ProcedureData(ProcedureChecker):
         return super().finish()
 
     def _check_topics(self) -> list[str]:
-        """Report and return the topics that the deciding metadata has lost."""
+        """Report and return the topics that were created, but are missing from the cluster's metadata at the end."""
         known = [health for health in self.healths if health.topics is not None]
         if not known:
             return []
@@ -175,7 +175,11 @@ class ProcedureData(ProcedureChecker):
         return self.state.ledger.drain()
 
     def _cause(self, losses: Sequence[RecordLoss]) -> Cause:
-        """Return the cause of these losses, if generated faults have destroyed all data that it names."""
+        """Return the cause that can make these losses a loss by design, or `NO_CAUSE`.
+
+        Each must go back to disk data that a randomly generated fault has destroyed. Data that the user's own steps or
+        faults have destroyed excuses nothing.
+        """
         timeline = self.state.timeline
         generated = {
             (node, fault.time_us)

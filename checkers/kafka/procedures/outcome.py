@@ -47,7 +47,10 @@ WORKS = Rule(
 
 
 class _Split(NamedTuple):
-    """Leaders with different histories. since: the index of the event from which on their disks have had those."""
+    """Leaders of a quorum or an ensemble whose logs have diverged.
+
+    since: the index of the event from which they have differed.
+    """
 
     health: ev.ClusterHealth
     leaders: Sequence[int]

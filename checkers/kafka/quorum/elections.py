@@ -137,7 +137,11 @@ class RaftElections(BaseChecker):
         self._report_second_leader(SINGLE_LEADER, message, event, epoch, first, index)
 
     def _report_second_leader(self, rule: Rule, message: str, event: Event, epoch: int, first: int, index: int) -> None:
-        """Report a leader beside the first of its epoch, which the event with this index has shown."""
+        """Report a second leader of an epoch.
+
+        first: the epoch's first leader.
+        index: the index of the event that showed the first leader.
+        """
         voters = self.state.voters.known
         votes = [self._votes[voter, epoch] for voter in voters if (voter, epoch) in self._votes]
         for_first = [vote for vote in votes if vote.candidate == first]

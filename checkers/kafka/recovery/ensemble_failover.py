@@ -26,7 +26,10 @@ class EnsembleFailover:
         self._search_us: dict[int, int] = {}
 
     def allow(self, now_us: int, managed_us: Iterable[tuple[int, int]]) -> None:
-        """Grant extra time after a fault on a ZooKeeper server: to all if it is the leader, or else to its clients.
+        """Extend deadlines after a fault on a ZooKeeper server.
+
+        If the ensemble may need an election, all nodes get extra time. Otherwise only the brokers that may have to
+        connect to another server do.
 
         managed_us: each broker, and since when a controller has been able to manage it.
         """

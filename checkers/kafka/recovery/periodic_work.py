@@ -220,7 +220,8 @@ class PreferredLeaders(DeadlineChecker):
     def _find_electable(self) -> list[tuple[int, str]]:
         """Return (preferred replica, partition) for each election that the controller owes.
 
-        In ZooKeeper mode, a reassignment suspends balancing, and a broker may lack a share of its partitions.
+        In ZooKeeper mode, no election is due during a reassignment. Nor is one due for a broker whose imbalance is
+        within leader.imbalance.per.broker.percentage.
         """
         partitions, brokers = self.state.metadata.partitions, self.state.metadata.brokers
         found = [

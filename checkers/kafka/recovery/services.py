@@ -370,7 +370,8 @@ class LateOperations(EventRouter):
 def _shows_recovery(invocation: Event) -> bool:
     """Return whether a success shows that the cluster works. A produce shows that only with acks=all.
 
-    Only the deletion that tests the service counts. In ZooKeeper mode, others may wait for a reassignment.
+    A topic's deletion counts only if the workload has added it to test the recovery. In ZooKeeper mode, any other
+    deletion may be waiting for a reassignment.
     """
     if isinstance(invocation, ev.DeleteTopic):
         return invocation.quiet == "service"

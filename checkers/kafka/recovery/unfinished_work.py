@@ -224,7 +224,10 @@ class UnfinishedWork(RecoveryChecker):
         self.compared(ADDITION)
 
     def _is_leader_gone(self, generation: ev.GroupGeneration) -> bool:
-        """Whether other members have sent requests since, but not the leader. A closed consumer's join stays valid."""
+        """Whether the group's leader has been silent since this generation began, while other members have not.
+
+        A consumer that is closed while its JoinGroup waits can still be chosen as the leader.
+        """
         senders = {
             one.member for one in self.state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)
         }

@@ -391,7 +391,10 @@ class Replication(BaseChecker):
         return not is_being_deleted
 
     def _keeps_lost(self, partition: PartitionLedger, log: ReplicaLog, offset: int, event: Event) -> bool:
-        """Whether a log has a lost record at this offset, and nothing yet from the leader that started without it."""
+        """Whether the log has a record at this offset that is already known to be lost, and may still keep it.
+
+        A replica may keep such a record until it has fetched from the leader that started without it.
+        """
         if self.state.ledger.is_required(partition, log.entries[offset], event):
             return False
         loss = partition.loss_of(log.entries[offset])
@@ -402,7 +405,11 @@ class Replication(BaseChecker):
 
 
 def _difference(partition: PartitionLedger, one: ReplicaLog, other: ReplicaLog, end: int) -> tuple[int, Cause]:
-    """Return the first offset at which two logs differ. It has a cause if forks explain all below `end`."""
+    """Return an offset at which two logs differ, and the cause that excuses the difference, if any.
+
+    If a `Fork` explains every difference below `end`, that is the first difference with the fork as its cause.
+    Otherwise it is the first unexplained difference, with `NO_CAUSE`.
+    """
     first = first_difference(one.entries, other.entries)
     fork = partition.fork_at(first)
     if fork is None:

@@ -48,7 +48,11 @@ _UNDER_WAY_US = 30_000_000
 
 @dataclass(slots=True)
 class _Subscription:
-    """A member's topics since `changed`. acknowledged_us: its first acknowledgement since then, by partition."""
+    """The topics to which a member of a share group subscribes.
+
+    changed: the event in which they last changed.
+    acknowledged_us: partition -> the time of the member's first acknowledgement since that change.
+    """
 
     topics: Sequence[str]
     changed: Event

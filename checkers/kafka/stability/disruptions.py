@@ -99,7 +99,10 @@ class Disruptions(BaseChecker):
         self._requested_us = event.time_us
 
     def _are_settled(self, nodes: Collection[int], event: Event, *parts: RecoveryPart) -> bool:
-        """Whether nothing has ever affected the nodes, or they have had the time for these parts of a recovery."""
+        """Whether no fault has ever affected the nodes, or they have had enough time to recover since.
+
+        Enough time is the limit for reconnecting, plus the limit of each of `parts`, from the header's `recovery_us`.
+        """
         since_us = max(self.state.faults.undisturbed_since(nodes), self._requested_us)
         if since_us > event.time_us or not self._stopping.isdisjoint(nodes):
             return False

@@ -73,7 +73,8 @@ class Timeouts(BaseChecker):
     def _on_isr_proposed(self, event: ev.IsrProposed) -> None:
         """Check that a new leader waits for replica.lag.time.max.ms before it removes a follower from the ISR.
 
-        Only members since the epoch began count. The lag of followers is measured with the wall clock.
+        Only followers that have been in the ISR since the leader epoch began are checked. Kafka measures lag with the
+        wall clock, so an early removal is counted as not checked if a fault has moved the leader's clock.
         """
         timeline, node, key = self.state.timeline, event.node, event.key
         start = timeline.last(event.index, ev.LeaderStart, node=node, key=key)

@@ -31,9 +31,12 @@ _TAKES_ID = ("init", "fence", "timeout", "expired")
 
 
 def has_lost_id(shared: SharedState, transaction: Transaction, granted: ev.InitTransactions) -> bool:
-    """Whether a rival, a timeout or an expiry took the id from the producer since it last had it for certain.
+    """Whether the transaction's error is explained by its producer having lost the transactional id.
 
-    granted: the producer's initialisation. Losing the id explains no wrong sequence.
+    A producer loses it when another producer initialises it, a transaction times out, or the id expires. None of these
+    explains a non-fatal OUT_OF_ORDER_SEQUENCE_NUMBER.
+
+    granted: the `init-transactions` in which the producer got the id.
     """
     completion = transaction.completion
     since = _held_since(shared, granted)
@@ -216,7 +219,8 @@ def _forgotten_verification(shared: SharedState, transaction: Transaction, expir
 def _verification_age_us(shared: SharedState, transaction: Transaction, expiry: ev.VerificationExpired) -> int:
     """Return how old the expired verification can have looked to its broker.
 
-    A batch of this transaction has asked for it, or one of an earlier transaction that was never appended.
+    The verification was started by a batch of this transaction, or by a batch of an earlier one that was never
+    appended. The earliest possible start counts, and the error from clock faults is added.
     """
     timeline = shared.timeline
     appends = timeline.earlier(expiry.index, ev.LogAppend, node=expiry.node, key=expiry.key)

@@ -352,7 +352,10 @@ class Markers(TransactionChecker):
                 return
 
     def _offsets_of(self, transaction: Transaction) -> list[Appended]:
-        """Return the lasting records of the transaction's offsets. Its retries may have written them again."""
+        """Return the transaction's records in __consumer_offsets that are committed or were acknowledged.
+
+        An offset can have several records, because a retry writes it again.
+        """
         did = transaction.completion
         commits = self._offsets.get((transaction.id, str(sorted(transaction.completion.offsets.items()))), ())
         return [

@@ -320,7 +320,10 @@ class TransactionProgress(AfterFaults):
 
 
 def _senders(transactions: list[Transaction], partition: str, offsets: Container[int | None]) -> list[Transaction]:
-    """Return the transactions that wrote a record at one of these offsets. None: at one that they never learned."""
+    """Return the transactions that sent a record to one of these offsets of the partition.
+
+    None in `offsets` matches a send whose offset the producer never learned.
+    """
     return [
         transaction
         for transaction in transactions

@@ -103,7 +103,7 @@ class TransactionRequests(ExchangeChecker):
     def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
         """Return the states that the node can have in memory, the latest first.
 
-        may_lag: the last state may still be pending.
+        may_lag: the append of the latest state may still be in progress, so the state before it is possible too.
         """
         found: list[State | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):
@@ -334,7 +334,10 @@ def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bo
 
 
 def _is_of_new_producer(state: State) -> bool:
-    """Whether the state's epoch began with a producer that had none, so that every earlier producer is fenced."""
+    """Whether the state's epoch was given to a new producer instance, which fences all earlier ones.
+
+    That is not so if the same producer has only had its epoch bumped.
+    """
     while state.previous is not None and state.previous.producer == state.producer:
         if state.why == "bump" or (state.name in PREPARED and state.event.transaction_version >= 2):
             return False

@@ -176,7 +176,8 @@ class TransactionTimeouts(AfterFaults):
     def _check_late(self, event: ev.TxnStateWritten) -> None:
         """Check that the state before this one did not stay Ongoing for too long after its timeout.
 
-        A coordinator that could write all the time has checked the timeout once in each interval.
+        A healthy coordinator looks for timed-out transactions once in each cleanup interval. So it may be late by one
+        interval, plus a margin.
         """
         state = self.state.transaction_logs.states[event.key][-1].previous
         if state is None or state.name != ONGOING:

@@ -143,9 +143,11 @@ class ZooKeeperSessions(BaseChecker):
             )
 
     def _last_direct_write(self, expiry: ev.ZkSessionExpired) -> ev.ZkAppend | None:
-        """Return the last write with which the leader has heard from the session. The history has no pings.
+        """Return the last write that proves that the leader has heard from the session, or None.
 
-        A write that a follower forwards does not renew the session, and one that waited for work did so earlier.
+        The history does not record pings, so writes are the only evidence. They count only if the client was connected
+        to the leader itself, because a forwarded write does not renew a session. Nor do they count with simulated
+        processing times, where a write may be logged long after it arrived.
         """
         timeline = self.state.timeline
         servers = {

@@ -33,7 +33,10 @@ class UnusedValues:
         self._reported: set[tuple[str, str]] = set()
 
     def account_for(self, call: Call, operation: Operation, convert: Conversion) -> None:
-        """Note what the operation lacks of its call."""
+        """Check whether converting a successful call to `operation` has dropped its argument or its result.
+
+        That gives a gap, unless the value cannot matter, like a constant timeout or a count of 1.
+        """
         argument, result = call.argument, call.result
         if call.type != OK:
             return

@@ -78,7 +78,11 @@ def _irregular_rows(lines: Lines, first: int, block: str) -> Iterator[tuple[int,
 
 
 def _numbers(transactions: Sequence[Transaction], ids: Sequence[int], lines: Lines) -> list[int] | None:
-    """Return the file's own numbers, if they are distinct and grow in each session. Aborted ones get the next."""
+    """Return the number by which messages name each transaction, or None if the file's ids cannot be used.
+
+    The ids must be distinct, and must grow within each session. Aborted transactions all have the id -1, so they get
+    new numbers above the highest.
+    """
     latest: dict[int, int] = {}
     committed = [id_ for id_ in ids if id_ != _ABORTED]
     is_usable = len(set(committed)) == len(committed)

@@ -47,7 +47,9 @@ class ChoiceSearch:
         self._cycles: dict[tuple[int, ...], list[Edge]] = {}
 
     def run(self) -> list[list[Edge]]:
-        """Return cycles of which every combination of choices closes one; empty if an order exists.
+        """Search for an order of the writes. Return an empty list if one exists.
+
+        Otherwise return the proof that none does: cycles such that, however the writes are ordered, one of them forms.
 
         Raises SolverMissing, and what the graph's `spend` raises.
         """
@@ -59,7 +61,10 @@ class ChoiceSearch:
         return []
 
     def _conflicts(self) -> Iterator[WriteOrder]:
-        """Yield the writes that follow each other in the present order although an edge of theirs leads backward."""
+        """Yield the pairs of consecutive writes to a key that the current order of events does not allow.
+
+        Putting one write before the other implies some edges. The pair conflicts if one of these points backward.
+        """
         graph, position = self._graph, self.order.position
         for key in self._keys_of_moved_events():
             writers = sorted(graph.writers.get(key, ()), key=lambda writer: position[graph.commit(writer)])
@@ -141,7 +146,10 @@ class ChoiceSearch:
         return True
 
     def _contradicting_cycles(self) -> list[list[Edge]]:
-        """Return the cycles of an unsatisfiable core, which has no clause to spare if it is small."""
+        """Return a subset of the cycles that still rules out every order of the writes (an unsatisfiable core).
+
+        A small subset is reduced further, until no cycle can be left out.
+        """
         # Each clause gets a selector: a new variable that switches it on.
         cycles = dict(enumerate(self._cycles.items(), len(self._literals) + 1))
         with Solver(self._graph.spend) as solver:

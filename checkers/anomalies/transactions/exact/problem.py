@@ -77,7 +77,11 @@ class Problem:
 
 
 def _next_members(later: Mapping[int, Iterable[int]], node: int, number: Mapping[int, int]) -> list[int]:
-    """Return the new numbers of the first members that follow `node`, directly or through other transactions."""
+    """Return the nearest successors of `node` among the transactions that a restricted problem keeps.
+
+    later: transaction -> its direct successors. The search passes through those that are not kept.
+    number: the old index of each kept transaction -> its new index, which the result uses.
+    """
     found, visited, stack = [], {node}, [node]
     while stack:
         for following in later.get(stack.pop(), ()):

@@ -99,9 +99,10 @@ class Comparison:
             self.gaps.append(f"the application had no output in {', '.join(empty)}{wrote}; check {flags.PIPELINE}")
 
     def _require_no_loss_by_exit(self) -> None:
-        """Make the verdict UNKNOWN if a run without faults has dropped input only where a process exited.
+        """Make the verdict UNKNOWN if a run without faults seems to have lost input when a process exited.
 
-        An input that is lost in each run without faults would count as filtered out.
+        The sign is that each input without an output was committed by a process that then exited. Such a run cannot be
+        a baseline, because other runs would take the lost inputs for ones that the service filters out.
         """
         dropped = [entry.record for entry in self._account.having(Outcome.DROPPED) if entry.record is not None]
         if dropped and not self._reader.faults and all(crash_after_commit(self._reader, record) for record in dropped):

@@ -55,8 +55,8 @@ def _deliveries(reader: ApplicationReader, record: Stored) -> list[Event]:
 def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence[Stored], topic: str) -> Blame:
     """Explain why an input has two outputs.
 
-    record: None for an id of a command.
-    outputs: none for such ids.
+    record: the input; None if it is not in Kafka, such as a row of an outbox.
+    outputs: the two outputs; empty if they are not in Kafka, such as rows of a database.
     """
     allow = f"accept this with {flags.allow('duplicates', topic)}"
     if not outputs:
@@ -257,8 +257,8 @@ def _after_delivery(
 ) -> tuple[Blame, tuple[int, ...]]:
     """Explain why records that were fetched have no output: a failed call, a stop after the commit, or neither.
 
-    A stop explains the skips only if one also explains the last of each partition. Otherwise the application has gone
-    on skipping records, as a filter does.
+    A crash is blamed only if the last skipped record of each partition has such an explanation too. Otherwise the
+    application also skips records while it runs normally, as a filter does.
     """
 
     def is_explained(record: Stored) -> bool:

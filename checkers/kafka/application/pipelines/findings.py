@@ -31,8 +31,8 @@ from fencepost.histories.vocabulary import AppFetch
 class PipelineDamage(NamedTuple):
     """A finding about a pipeline's output, with the rule that it breaks.
 
-    topics: an allowance for one of them accepts it.
-    is_unexplained: they are duplicates that no crash or error explains.
+    topics: the topics involved. `--allow KIND:TOPIC` for any of them accepts the finding.
+    is_unexplained: the finding is about duplicates that no crash or error explains.
     """
 
     rule: Rule

@@ -59,7 +59,11 @@ def keyless_notes(account: Account) -> list[str]:
 
 
 def _keyed(account: Account) -> Iterator[tuple[Entry, Stored, str, list[Stored]]]:
-    """Yield each input whose key is not its id, with its record, that key and its outputs in Kafka."""
+    """Yield (entry, input record, key, outputs in Kafka) for each input whose order within its key is checked.
+
+    An input whose key is also its id is left out, because no other input has that key. So are the inputs of share
+    groups, which promise no order.
+    """
     sides = account.sides
     for entry in account.entries:
         name, record = entry.name, entry.record

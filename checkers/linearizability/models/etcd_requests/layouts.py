@@ -69,9 +69,9 @@ def _checked(name: str, value: Any, kind: type[T]) -> T:
 
 
 def _present(struct: _Struct, *names: str) -> Any:
-    """Return a field that every layout has.
+    """Return a field that every version of etcd's reports has. Raises _Malformed if it is missing.
 
-    names: today's, then earlier ones.
+    names: its current name, followed by the names that it had in earlier versions.
     """
     for name in names:
         if name in struct:

@@ -60,7 +60,10 @@ class _Times:
         return self._returns[bisect_left(self._revisions, revision)]
 
     def seen(self, f: str, argument: Change | Range, result: object, process: object) -> Operation:
-        """Return an operation that can take effect just after the argument's revision was made."""
+        """Turn what a watch or a read saw of an old revision into an operation.
+
+        Its interval covers the time in which that revision was made, so that the search can place it directly after.
+        """
         call = self._calls[bisect_left(self._revisions, argument.revision)]
         # It returns after the request that shows the revision, so that a request that is wrong is found first.
         return Operation(call, max(call, self.made_by(argument.revision)) + 1, f, argument, result, process)
@@ -205,7 +208,8 @@ def _old_ranges(returned: Sequence[Operation], times: _Times) -> Iterator[Operat
 def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadContext) -> None:
     """Add a note for a field that all responses lack, and a gap for one that only some lack.
 
-    An older layout lacks a field everywhere. Today's omits a zero, which no key can have.
+    Reports of older etcd versions lack some fields everywhere, which is harmless. Current ones omit a field whose value
+    is zero. No key can have a zero there, so a field that is only sometimes missing may hide a bug.
     """
     kvs = [entry for found in results for entry in found.kvs]
     for name, values in (
