@@ -21,10 +21,10 @@ RECORDED = (
 )
 #: Screenshot -> the command whose report it shows, or the page whose first failure it shows; and its height in pixels.
 REPORTS: dict[str, tuple[str | Path, int]] = {
-    "skipped-order.png": (DOCS / "applications" / "tutorial.md", 478),
+    "skipped-order.png": (DOCS / "applications" / "tutorial.md", 360),
     "lost-record.png": (DOCS / "clusters" / "tutorial.md", 664),
-    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 984),
-    "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 822),
+    "kip-101.png": ("fencepost run --schedule kip-101 --bug KAFKA-1211", 1002),
+    "zombie-controller.png": ("fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL", 840),
     "campaign.png": ("fencepost campaign --bug KAFKA-13114 --runs 8", 1000),
 }
 
