@@ -1,7 +1,7 @@
-"""Reads the ordinary lines of EDN and JSON Lines in C (`../native/scanner.c`), with the results of the Python readers.
+"""Reads the ordinary lines of EDN and JSON Lines in C (`../native/scanner.c`), exactly as the Python readers would.
 
 A line is ordinary if it is one whole map, of at most 1 MiB and 32 levels. Any other line, such as a comment or a
-mistake, is left to the Python reader. That yields `BETWEEN_FORMS` as soon as the scanner can go on.
+mistake, is left to the Python reader. After that form it yields the marker `BETWEEN_FORMS`, and C takes over again.
 """
 
 from collections.abc import Callable, Iterator

@@ -1,4 +1,8 @@
-"""The processes of a procedure. They make the checks that matter only if nodes can disagree about their cluster."""
+"""The brokers and controllers that a run uses when it rehearses an operator's steps (a procedure).
+
+Each node then has its own settings, so nodes can disagree about their cluster. These subclasses of the usual nodes add
+the checks that matter only then.
+"""
 
 from typing import Any, NamedTuple
 

@@ -85,6 +85,6 @@ class Sequences:
 
 
 def _overtaken(write: ev.Produce) -> list[str]:
-    """Return the records of an acknowledged write that were stored after its last one."""
+    """Return the records of an acknowledged write that were stored after the record that it sent last."""
     offsets = write.offsets or ()
     return [record for record, offset in zip(write.records, offsets, strict=False) if offset > offsets[-1]]

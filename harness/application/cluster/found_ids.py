@@ -1,4 +1,4 @@
-"""Finds the id of an output record in which `--key` finds none, such as a dead letter that wraps its input.
+"""Matches an output record to its input if it has no id where `--key` looks, as when a dead letter wraps it.
 
 Each generated input has unique values, so an output that contains them gets the id of that input. If the user has said
 where a topic has its ids, only dead letters are searched: any other output with a wrong id stays wrong.

@@ -36,7 +36,7 @@ def named_addresses(allowed: Iterable[str], deployment: Deployment) -> list[str]
 
 
 def why_unguarded(service: Service) -> str | None:
-    """Return why the connections of a service cannot be refused, or None if they can."""
+    """Return why `--init` cannot keep a service from connecting to the user's own servers, or None if it can."""
     words = service.command.words_with({})
     is_script = words[1:2] == ["-c"] and os.path.basename(words[0]) in ("sh", "bash")
     if launcher := _LAUNCHER.search(" ".join(words[2:] if is_script else words)):

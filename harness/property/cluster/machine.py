@@ -205,7 +205,10 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
         return None
 
     def _final_run(self) -> ClusterRun:
-        """Check the steps. If they inject no fault, add the mildest one of `kinds` that can be injected."""
+        """Return the checked run of all steps that the state machine has taken.
+
+        If they inject no fault, add the mildest one of `kinds` that can be injected.
+        """
         adds_fault = self._generates_faults
         if self._faults or not adds_fault:
             run = self._run()

@@ -35,12 +35,21 @@ _WRITE_POLLS, _PAUSE_POLLS, _RESTART_POLLS = 4, 10, 45
 
 
 class _Stage(IntEnum):
+    """The stages of a procedure's run, in their order. STEP and PAUSE alternate until the last step is done."""
+
+    #: Clients show that the unchanged cluster works.
     WARM_UP = auto()
+    #: The operator carries out one step.
     STEP = auto()
+    #: The operator waits before the next step.
     PAUSE = auto()
+    #: The steps are done or stuck, and the remaining faults run out.
     LAST_FAULTS = auto()
+    #: The faults have ended, and the cluster must become healthy.
     RECOVERY = auto()
+    #: Clients use the cluster once more.
     SERVICES = auto()
+    #: Clients read everything back.
     READS = auto()
     #: The nodes learn of the last changes.
     AGREEMENT = auto()

@@ -132,7 +132,7 @@ class Api:
     """A Kafka API with its versions and its handler, as the decorator `api` has declared it.
 
     title: Kafka's name, such as `ListOffsets`.
-    name: kio's, `list_offsets`.
+    name: its name in kio, the library that has the protocol's schemas, such as `list_offsets`.
     """
 
     key: int

@@ -185,7 +185,7 @@ class ConsumerGroups(ConsumerHeartbeats):
         reply.send(GroupResponse(error))
 
     def must_rejoin(self, group: ConsumerGroup, member_id: str) -> bool:
-        """Return whether a classic member is behind the group, must revoke, or can get all that it waits for."""
+        """Return whether a classic member has an old epoch, must revoke, or can get all its pending partitions."""
         current = group.current[member_id]
         return (
             current.epoch < group.metadata.epoch
