@@ -158,7 +158,7 @@ class BaseChecker(EventRouter):
         node, key: what it is about; by default the event's.
         records, details: the application's records and the other things that the message names, as data.
         is_on_one_branch: the finding stands even if the quorum has lost its disks and committed different metadata
-            afterwards, so that loss does not excuse it.
+            afterwards, so that loss does not explain it.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.

@@ -115,14 +115,6 @@ class SharedState:
         lifetime = range(metadata.created[topic_id], metadata.removed[topic_id].event)
         return self._has_zookeeper and may_keep_mark(self.timeline, metadata.name_of(topic_id), topic_id, lifetime)
 
-    def has_lasted(self, creation: ev.CreateTopic) -> bool:
-        """Whether the topic that an acknowledged creation made still exists, and nobody may be deleting it.
-
-        The topic is known by its id, because the response can arrive when another topic has its name.
-        """
-        created = self.metadata.created.get(creation.topic_id or "", creation.index)
-        return creation.topic_id not in self.metadata.removed and not self.may_be_deleted(creation.key, created + 1)
-
     def _deletions(self, topic: str, topic_id: str) -> list[AdminRequest]:
         """Return the requests that may be deleting a topic, or have deleted it.
 

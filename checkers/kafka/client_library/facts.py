@@ -38,7 +38,7 @@ class ClientFacts:
     serving: [time in microseconds, is serving] for each change. The cluster is serving while every partition has a
         leader and enough replicas.
     can_fail_over: the cluster can do without a broker.
-    has_faults: False for the trial run without faults, which shows whether the driver works.
+    has_faults: False for the first run without faults, which shows whether the driver works.
     checked_us: progress is checked up to this time.
     is_case: the run is one short case of a sweep, so it need not test every guarantee.
     retriable_error: the only fault of that case, as `REQUEST:ERROR`, if it is retriable.

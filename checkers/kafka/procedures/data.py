@@ -178,7 +178,7 @@ class ProcedureData(ProcedureChecker):
         """Return the cause that can make these losses a loss by design, or `NO_CAUSE`.
 
         Each must go back to disk data that a randomly generated fault has destroyed. Data that the user's own steps or
-        faults have destroyed excuses nothing.
+        faults have destroyed explains no loss.
         """
         timeline = self.state.timeline
         generated = {

@@ -405,7 +405,7 @@ class Replication(BaseChecker):
 
 
 def _difference(partition: PartitionLedger, one: ReplicaLog, other: ReplicaLog, end: int) -> tuple[int, Cause]:
-    """Return an offset at which two logs differ, and the cause that excuses the difference, if any.
+    """Return an offset at which two logs differ, and the cause that explains the difference, if any.
 
     If a `Fork` explains every difference below `end`, that is the first difference with the fork as its cause.
     Otherwise it is the first unexplained difference, with `NO_CAUSE`.

@@ -80,7 +80,7 @@ def jobs_of(
 
     Only some seeds give a group a second member. It causes rebalances, but these can also hide a stall by ending it.
     is_plain: each group has one member, and the library is called only in the usual ways. This is for the sweep, and
-        for the trial run of the driver.
+        for the run that checks the driver.
     calls: the optional ways to call the library that the driver supports.
     """
     rng = Stream(seed, "driver jobs")

@@ -160,7 +160,7 @@ class _Lenient(_Exact):
         """Return how to pickle an instance: a reduce tuple, NotImplemented for the usual way, or None if impossible.
 
         In an object of the user, single attributes may become `Unavailable`. A library's object is sent whole or not at
-        all, depending on whether a trial of pickling and unpickling it succeeds. An exception for which that trial
+        all, depending on whether a test of pickling and unpickling it succeeds. An exception for which that test
         fails is rebuilt without its constructor.
         """
         kind = type(value)
