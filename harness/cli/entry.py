@@ -161,10 +161,6 @@ def main() -> NoReturn:
     sys.exit(code)
 
 
-def _has_schedule(context: click.Context | None) -> bool:
-    return context is not None and any("--schedule" in option.opts for option in context.command.params)
-
-
 def _exit_code() -> int:
     """Run the command and return its exit code. Print any error as one line."""
     try:
@@ -178,8 +174,6 @@ def _exit_code() -> int:
         is_of_check = error.ctx is not None and error.ctx.info_name == "check"
         if is_of_check and isinstance(error, click.NoSuchOption) and error.option_name.startswith(_LIKE_LEVEL):
             message = f"{error.option_name}: there is no such option; name the isolation level with --level"
-        if isinstance(error, click.NoSuchOption) and error.option_name == "--scenario" and _has_schedule(error.ctx):
-            message = "--scenario: there is no such option; name the scenario with --schedule"
         _say(f"{message}{example_for(error, cli)} (see `{runnable(f'{path} --help')}`)")
         return EXIT_BAD_ARGUMENTS
     except click.ClickException as error:

@@ -49,10 +49,6 @@ class Option:
         """Return the option with one command's default, and with a note on what is special there."""
         return Option(self._names, self._kind, f"{self._meaning} {note}".strip(), unset, **self._settings | settings)
 
-    def spelled(self, names: str) -> "Option":
-        """Return the option with other flags."""
-        return Option(names, self._kind, self._meaning, self._unset, **self._settings)
-
     def __call__(self, command: Command) -> Command:
         settings = {"is_flag": True} if self._kind is FLAG else {"type": self._kind}
         text = f"{self._meaning}  [default: {self._unset}]" if self._unset else self._meaning

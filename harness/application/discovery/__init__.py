@@ -4,8 +4,8 @@ Reading: `project` finds the containers of a Compose file, `wiring` and `databas
 dependencies, and `project_file` writes that draft.
 
 Watching: start at `attempts`, which repeats `watching` until the services have what they need. `isolation` keeps them
-from servers outside the run. Their input comes from `recording`, `sample` or `candidates`, and `trials` finds its ids.
-`watched_file` writes the resulting `Discovery`.
+from servers outside the run. Their input comes from `recording`, `sample` or `candidates`, and `unique_ids` finds its
+ids. `watched_file` writes the resulting `Discovery`.
 
 What cannot be known becomes a *question*: a value that begins with `???`. No test runs while the file has one.
 """

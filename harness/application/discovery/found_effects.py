@@ -1,6 +1,6 @@
 """The last step of `--init`: finds where the input ends, as `exec` would with the completed file.
 
-Before that, `trials` chooses the ids of the input. A last run shows whether the keys of the new feeds can repeat.
+Before that, `unique_ids` chooses the ids of the input. A last run shows whether the keys of the new feeds can repeat.
 """
 
 from dataclasses import replace
@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.sample import with_repeating_key
 from fencepost.harness.application.discovery.toml_lines import RESTARTS
-from fencepost.harness.application.discovery.trials import Trial, run_trial, with_arriving_tokens
+from fencepost.harness.application.discovery.unique_ids import ShortRun, run_briefly, with_arriving_tokens
 from fencepost.harness.application.discovery.watching import NO_COMMIT
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.effects.places import Demand
@@ -38,25 +38,25 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
     run = Run("init", seed, is_quiet=True)
     errors = [line for lines in discovery.first_errors.values() for line in lines]
     completed = replace(plan, deployment=_completed(plan.deployment, discovery))
-    trial = run_trial(completed, run, _AFTER_ERRORS_US if errors and discovery.uncommitted else None, progress)
-    if errors and discovery.uncommitted and trial.changed_places:  # it may work after all, and commit seldom
-        trial = run_trial(completed, run, int(NO_COMMIT.patience_us), progress)
-    record = trial.result.record
+    short_run = run_briefly(completed, run, _AFTER_ERRORS_US if errors and discovery.uncommitted else None, progress)
+    if errors and discovery.uncommitted and short_run.changed_places:  # it may work after all, and commit seldom
+        short_run = run_briefly(completed, run, int(NO_COMMIT.patience_us), progress)
+    record = short_run.result.record
     if record.observed is None or record.failures:
         return replace(discovery, failures=[gap.message for gap in record.gaps], output=list(record.output)[-5:])
-    if errors and not (trial.changed_places and trial.has_finished):
-        what = "was not committed" if trial.changed_places else "had no output that can be seen"
+    if errors and not (short_run.changed_places and short_run.has_finished):
+        what = "was not committed" if short_run.changed_places else "had no output that can be seen"
         failure = f"the input {what}, and the application logged errors"
         return replace(discovery, failures=[failure], output=errors, fruitless=discovery.fed)
-    if may_change_input and trial.changed_places:
-        trial = with_arriving_tokens(trial, run, int(NO_COMMIT.patience_us), progress)
-    effects = expected_effects(trial.plan, run, trial.result, progress)
-    discovery = _with_effects(discovery, trial.plan.deployment, effects, has_own_check)
-    if effects.effects and (observed := trial.result.record.observed) is not None:
+    if may_change_input and short_run.changed_places:
+        short_run = with_arriving_tokens(short_run, run, int(NO_COMMIT.patience_us), progress)
+    effects = expected_effects(short_run.plan, run, short_run.result, progress)
+    discovery = _with_effects(discovery, short_run.plan.deployment, effects, has_own_check)
+    if effects.effects and (observed := short_run.result.record.observed) is not None:
         refused_requests = observed.compared(effects).partial_requests(str)
         discovery.places_of_attempts = {place for request in refused_requests for place in request.reached}
     if may_change_input and not discovery.failures:
-        discovery.feeds = _with_repeating_keys(trial, run._replace(effects=effects), plan.deployment.fed, progress)
+        discovery.feeds = _with_repeating_keys(short_run, run._replace(effects=effects), plan.deployment.fed, progress)
     return discovery
 
 
@@ -80,19 +80,21 @@ def _with_effects(
     return discovery
 
 
-def _with_repeating_keys(trial: Trial, run: Run, users_topics: list[str], progress: ProgressListener) -> list[Feed]:
+def _with_repeating_keys(
+    short_run: ShortRun, run: Run, users_topics: list[str], progress: ProgressListener
+) -> list[Feed]:
     """Return the feeds changed to use only a few record keys, so that the order within a key can be checked.
 
-    A trial run tests that change. If output is then missing, the feeds are returned unchanged: the service may take the
+    A short run tests that change. If output is then missing, the feeds are returned unchanged: the service may take the
     key for the record's id, and drop the others as duplicates.
     """
-    plan, effects = trial.plan, run.effects
-    kept = {*users_topics, *ApplicationHeader.of(trial.result.run.header).compacted}
+    plan, effects = short_run.plan, run.effects
+    kept = {*users_topics, *ApplicationHeader.of(short_run.result.run.header).compacted}
     before = plan.deployment.feeds
     feeds = tuple(feed if feed.endpoint or feed.topic in kept else with_repeating_key(feed) for feed in before)
     if feeds == before or effects is None or not effects.effects:
         return list(before)
-    record = run_trial(
+    record = run_briefly(
         replace(plan, deployment=replace(plan.deployment, feeds=feeds)), run, None, progress
     ).result.record
     if (

@@ -92,40 +92,40 @@ class Tried:
     errors: Sequence[Fault] = ()
 
 
-def attempt(trial: Attempt) -> Tried | None:
+def run_attempt(attempt: Attempt) -> Tried | None:
     """Perform a run, and look for the violation that is being shrunk. Return None if its schedule is invalid."""
     with ending_cleanly():
         try:
-            result, difference = trial.plan.time.repeat(trial.plan, trial.run, trial.repeats)
+            result, difference = attempt.plan.time.repeat(attempt.plan, attempt.run, attempt.repeats)
         except InputError:
             return None
-        of_rule = (candidate for candidate in result.shown_violations() if candidate.rule == trial.rule)
+        of_rule = (candidate for candidate in result.shown_violations() if candidate.rule == attempt.rule)
         violation = next(
-            (candidate for candidate in of_rule if trial.symptom in (None, trial.plan.symptom(candidate))), None
+            (candidate for candidate in of_rule if attempt.symptom in (None, attempt.plan.symptom(candidate))), None
         )
-        if violation is not None and trial.name is not None:
-            trial.plan.store(result, trial.name)
+        if violation is not None and attempt.name is not None:
+            attempt.plan.store(result, attempt.name)
     injected = sorted(injected_faults(result.events))
     tried = Tried(violation, injected, result.report["digest"], result.report["run_directory"], difference)
-    if violation is None or not (trial.plan.is_exact and _schedule_of(trial.run)):
+    if violation is None or not (attempt.plan.is_exact and _schedule_of(attempt.run)):
         return tried
-    guesses = list(_guesses(trial, result, violation)) if trial.symptom is None else []
-    return replace(tried, guesses=guesses, errors=trial.plan.errors_in(result))
+    guesses = list(_guesses(attempt, result, violation)) if attempt.symptom is None else []
+    return replace(tried, guesses=guesses, errors=attempt.plan.errors_in(result))
 
 
-def _guesses(trial: Attempt, result: ApplicationResult, violation: ReportedViolation) -> Iterator[Smaller]:
+def _guesses(attempt: Attempt, result: ApplicationResult, violation: ReportedViolation) -> Iterator[Smaller]:
     """Yield the smaller runs to try first: with only the instances and the faults that the violation is about."""
-    faults = _schedule_of(trial.run)
+    faults = _schedule_of(attempt.run)
     near = near_violation(violation, result.events)
-    for name, instances in trial.plan.parts(trial.run, trial.rule).items():
+    for name, instances in attempt.plan.parts(attempt.run, attempt.rule).items():
         fixed = with_fewer_instances(faults, result, instances)
         # First with only the faults near the violation, then with all.
         for kept in (near, fixed):
             places = [position for position, index in enumerate(fixed) if index in kept]
             yield Smaller(without(list(fixed.values()), places), instances, name)
     if len(near) < len(injected_faults(result.events)):
-        near_faults = [index for index in near if index < len(trial.run.faults)]
-        yield Smaller(without(faults, near_faults), trial.run.only)
+        near_faults = [index for index in near if index < len(attempt.run.faults)]
+        yield Smaller(without(faults, near_faults), attempt.run.only)
 
 
 def _schedule_of(run: Run) -> Faults:
@@ -155,7 +155,7 @@ def reduce_failures(campaign: Campaign, budget_s: float, shrinks: bool, watch: P
 def reduce_failure(failure: Attempt, budget_s: float, shrinks: bool, watch: ProgressListener, jobs: int = 1) -> Reduced:
     """Repeat one failure, and shrink it. Ctrl-C ends it, with the result so far. Raises FencepostError."""
     watch.begin(f"repeating {failure.rule}", "runs", limit_s=budget_s)
-    with Workers(attempt, jobs) as workers:
+    with Workers(run_attempt, jobs) as workers:
         search = _Reduction(failure, workers, budget_s, watch)
         try:
             search.run(shrinks)
@@ -304,8 +304,8 @@ class _Reduction:
             yield tried
 
     def _in_time(self, attempts: Iterable[Attempt]) -> Iterator[Attempt]:
-        for trial in attempts:
+        for attempt in attempts:
             if time.monotonic() - self._began_s >= self._budget_s:
                 self._is_cut_short = True
                 return
-            yield trial
+            yield attempt

@@ -45,7 +45,7 @@ REAL_RUN = (
     shared.DURATION.here(unset="as long as the schedule, or 30s"),
     shared.SEED.here("Real servers never behave exactly the same twice.", "that of the stored run, or 1"),
     shared.FAULTS,
-    shared.SCHEDULE.spelled("--schedule"),  # here --scenario is the earlier spelling of --flaw
+    shared.SCHEDULE,
     *shared.VERDICT,
 )
 #: The options of a campaign. The first three ask for one.
@@ -210,7 +210,7 @@ def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", s
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
-    if not spec.is_scenario:
+    if not spec.is_reproduction:
         for kind in kinds_of(target.kinds_mode):
             why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
             if why is not None and why != cluster.NOT_APPLICABLE:

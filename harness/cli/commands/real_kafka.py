@@ -44,9 +44,9 @@ if TYPE_CHECKING:
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start", "counted-twice")
+_FLAWS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start", "counted-twice")
 #: The only options that --flaw takes.
-_OF_SCENARIOS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
+_OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
 #: The options for a cluster that Fencepost starts.
 _MANAGED = (
     shared.STEADY_MODE,
@@ -69,15 +69,18 @@ _UPGRADE_STEP_US = 30_000_000
 
 
 class _KafkaCommand(GroupedCommand):
-    """A command that also takes `--resume COMMAND`, the earlier spelling of `--unpause`.
+    """A command that also takes two earlier spellings.
 
-    The flag `--resume` has no value.
+    `--resume COMMAND` means `--unpause`, since the flag `--resume` has no value. `--scenario FLAW` means `--flaw`.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         for position, (word, following) in enumerate(pairwise([*args, "-"])):
             if word.startswith("--resume=") or (word == "--resume" and not following.startswith("-")):
                 args[position] = word.replace("--resume", "--unpause", 1)
+            option, _, value = word.partition("=")
+            if option == "--scenario" and (value or following) in _FLAWS:
+                args[position] = word.replace("--scenario", "--flaw", 1)
         return super().parse_args(ctx, args)
 
 
@@ -102,8 +105,8 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, beside the random operations.", default=100)
 @declared(*shared.CLIENT_SETTINGS)
 @Option(
-    "--flaw --scenario scenario",
-    Choice(_SCENARIOS),
+    "--flaw scenario",  # stored runs have it under this name
+    Choice(_FLAWS),
     "Reproduce a flaw of Kafka, with its own cluster, clients and faults.",
 )
 @Option("--control", FLAG, "Run the reproduction without the step that causes the flaw.")
@@ -132,7 +135,7 @@ def kafka(options: RealKafkaOptions) -> int:
     """
     require_packages("kafka-python", "kio", "kazoo")
     if options.scenario is not None:
-        return _run_scenario(options.scenario, options)
+        return _reproduce(options.scenario, options)
     refuse(["control"], "use it with --flaw")
     is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
     if not is_campaign:
@@ -259,17 +262,17 @@ def _existing_target(command_config: Path | None, commands: dict[str, str], **ot
     return ExistingTarget(security=security, commands=own, **others)
 
 
-def _run_scenario(name: str, options: RealKafkaOptions) -> int:
+def _reproduce(name: str, options: RealKafkaOptions) -> int:
     from fencepost.harness.real.kafka.clients.choice import require_librdkafka
 
     refuse(
-        vars(options).keys() - _OF_SCENARIOS,
+        vars(options).keys() - _OF_FLAWS,
         "cannot be used with --flaw, which has its own cluster, clients and faults",
     )
     require_librdkafka()
-    from fencepost.harness.real.kafka.scenarios.target import LIMIT_US, ScenarioTarget
+    from fencepost.harness.real.kafka.reproductions.target import LIMIT_US, ReproductionTarget
 
-    target = ScenarioTarget(name, options.control, class_path_for(options, "kraft"), stored_setup())
+    target = ReproductionTarget(name, options.control, class_path_for(options, "kraft"), stored_setup())
     return run_and_report(target, replace(options, duration=LIMIT_US))
 
 

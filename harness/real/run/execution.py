@@ -262,7 +262,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         host.kill()
     begun = dict(cluster.recorder.begun)  # first, because a client that hangs may still add events
     events = list(cluster.recorder.events)  # a client that did not stop may still write
-    if spec.is_scenario:
+    if spec.is_reproduction:
         heal = next((event for event in events if event.f == "heal"), events[-1])
         spec = replace(spec, duration_us=round(heal.time_us, -5))
     whole = Header(

@@ -192,7 +192,7 @@ def _stored(
     try:
         data["run_directory"] = str(store_run(result, store, name=name))
         data["replay"] = result.spec.replay_command + (
-            "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}"
+            "" if result.spec.is_reproduction else f" {shlex.quote(data['run_directory'])}"
         )
         store_logs(cluster, Path(data["run_directory"]), target.secrets)
         data["unstored"] = report_failure(result, data)

@@ -53,12 +53,12 @@ class RealRunSpec:
     @property
     def name(self) -> str:
         """The run's name in the store."""
-        if self.is_scenario:
+        if self.is_reproduction:
             return f"real-{self.setup['scenario']}{'-control' if self.setup.get('control') else ''}"
         return f"real-{self.target}-{self.seed}"
 
     @property
-    def is_scenario(self) -> bool:
+    def is_reproduction(self) -> bool:
         """Whether a script has injected the faults. `schedule` then lists them as they happened."""
         return "scenario" in self.setup
 
@@ -66,7 +66,7 @@ class RealRunSpec:
     def replay_command(self) -> str:
         """The command that injects the same faults again; the run's directory must be appended.
 
-        A scenario has its own faults, and takes no directory.
+        A reproduction has its own faults, and takes no directory.
         """
         words = ["fencepost", "real", self.target]
         for name, value in self.setup.items():
@@ -78,6 +78,6 @@ class RealRunSpec:
                     words += [option, str(item)]
             elif value is not None:
                 words += [option, str(value)]
-        if not self.is_scenario:
+        if not self.is_reproduction:
             words.append("--schedule")
         return shlex.join(words)

@@ -81,7 +81,7 @@ def _flaws_behind(reruns: "_Reruns", rule: str) -> tuple[str, ...]:
     """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
     if reruns.breaks(rule, []):
         return ()
-    # Each flaw less makes the later trials fewer, and the failure less sensitive to timing.
+    # Each flaw less makes the later attempts fewer, and the failure less sensitive to timing.
     spec = replace(reruns.spec, flaws=reruns.fewest(rule))
     with CandidateRunner() as runner:
         try:

@@ -38,7 +38,7 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
             runs.append(numbers := {fault.draws for fault in one.run.faults})
             return Tried(reported({"rule": one.rule}) if fails(numbers, len(runs)) else None, sorted(numbers), "", None)
 
-        monkeypatch.setattr(reduction, "attempt", attempt)
+        monkeypatch.setattr(reduction, "run_attempt", attempt)
         reference = Reference(Profile({"application:fetched": 9}))
         subject = ApplicationSubject(Plan(Deployment(), real_time.perform, **plan), reference)
         failure = SeedOutcome(
@@ -84,7 +84,7 @@ def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monke
         guesses = [Smaller(pauses[:2], [1], "the reader"), Smaller(pauses[:4], [1], "the reader")]
         return Tried(reported({"rule": one.rule}) if fails else None, list(range(5)), "", None, None, guesses, errors)
 
-    monkeypatch.setattr(reduction, "attempt", attempt)
+    monkeypatch.setattr(reduction, "run_attempt", attempt)
     plan = Plan(Deployment(), real_time.perform, is_exact=True)
     reduced = reduction.reduce_failure(Attempt(plan, Run("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
     assert reduced.part == "the reader"

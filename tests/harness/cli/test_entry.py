@@ -351,7 +351,6 @@ def test_the_usual_words_lead_to_our_commands_and_options(monkeypatch, capsys, t
     fencepost = in_process(monkeypatch, capsys)
     assert fencepost("run", "--scenario", "none") == fencepost("run", "--schedule", "none")
     assert "no fault would be injected" in fencepost("exec", "--", "true", "--scenario", "zombie")[2]
-    assert "with --schedule" in fencepost("real", "zookeeper", "--scenario", "zombie")[2]
     assert {"lost-ack", "kip-101"} <= set(fencepost("faults", "scenarios")[1].split())
     (tmp_path / "server.properties").write_text("broker.id=7\nzookeeper.connect=zk:2181\n")
     shown = fencepost("advise", "server.properties", "--show-input")

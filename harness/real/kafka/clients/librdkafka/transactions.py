@@ -2,7 +2,7 @@
 
 The library speaks version 1 of the protocol, in which a late copy of EndTxn ends the next transaction (KAFKA-17754).
 So an application gives a producer up before the library would resend a request that has timed out. The next producer
-has a higher epoch, which fences the copy. Only a scenario waits longer.
+has a higher epoch, which fences the copy. Only a reproduction waits longer.
 
 A crash drops the producer and the consumer. Their connections close, but they neither abort nor leave the group. A
 pause stops only the application's thread, so heartbeats go on until max.poll.interval.ms is over.

@@ -8,7 +8,7 @@ from fencepost.harness.real.kafka.clients.choice import choose_clients
 from fencepost.harness.real.kafka.clients.librdkafka.library import consumer_settings, producer_settings
 from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
 from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.kafka.scenarios.target import SCENARIOS
+from fencepost.harness.real.kafka.reproductions.target import REPRODUCTIONS
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
@@ -30,6 +30,8 @@ from fencepost.model.configuration.shape import Shape
         ("--workload share --consumer-property isolation.level=read_committed", "takes no consumer properties"),
         ("--workload transactions --clients 2", "at least 3"),
         ("--scenario late-join --brokers 5", "--brokers: cannot be used with --flaw"),
+        ("--scenario=late-join --brokers 5", "--brokers: cannot be used with --flaw"),
+        ("--scenario late-proposal --flaw late-join", "--schedule: cannot be used with --flaw"),
         ("--control", "use it with --flaw"),
     ],
 )
@@ -38,9 +40,9 @@ def test_an_option_without_an_effect_is_refused(arguments: str, words: str) -> N
         CliRunner().invoke(kafka, arguments.split(), catch_exceptions=False)
 
 
-def test_the_option_names_every_scenario() -> None:
+def test_the_option_names_every_flaw() -> None:
     (option,) = (option for option in kafka.params if option.name == "scenario")
-    assert list(option.type.choices) == list(SCENARIOS)
+    assert list(option.type.choices) == list(REPRODUCTIONS)
 
 
 def test_properties_reach_the_library() -> None:

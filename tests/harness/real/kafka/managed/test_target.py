@@ -201,8 +201,8 @@ _EXAMPLES = {
     "late-proposal": (("--brokers", "4", "--rate", "40"), "NoAckedRecordLost", "orders-0"),
     "late-metadata": (("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
 }
-#: A scenario -> the rule that it breaks.
-_SCENARIOS = {
+#: A flaw -> the rule that it breaks.
+_FLAWS = {
     "late-join": "NoDoubleClientAssignment",
     "late-end-txn": "TxnAtomicity",
     "unreplicated-decision": "TxnAtomicity",
@@ -229,12 +229,10 @@ def test_an_example_loses_nothing_if_the_minimum_was_changed_first(tmp_path: Pat
 
 @pytest.mark.conformance
 @pytest.mark.parametrize("is_control", first_or_all([False, True]))
-@pytest.mark.parametrize("scenario", first_or_all(_SCENARIOS))
-def test_a_scenario_shows_its_flaw_and_its_control_does_not(tmp_path: Path, scenario: str, is_control: bool) -> None:
-    report = _run(tmp_path, "--scenario", scenario, *["--control"] * is_control)
-    assert {violation["rule"] for violation in report["violations"]} == (
-        set() if is_control else {_SCENARIOS[scenario]}
-    )
+@pytest.mark.parametrize("flaw", first_or_all(_FLAWS))
+def test_a_reproduction_shows_its_flaw_and_its_control_does_not(tmp_path: Path, flaw: str, is_control: bool) -> None:
+    report = _run(tmp_path, "--flaw", flaw, *["--control"] * is_control)
+    assert {violation["rule"] for violation in report["violations"]} == (set() if is_control else {_FLAWS[flaw]})
 
 
 @pytest.mark.conformance

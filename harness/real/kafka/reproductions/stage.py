@@ -1,6 +1,6 @@
-"""What a scenario's script works with: clients, faults, and waits for the cluster's state.
+"""What a reproduction's script works with: clients, faults, and waits for the cluster's state.
 
-A scenario is a fixed series of steps that shows one known flaw on real Kafka. Its script is a function that takes a
+A reproduction is a fixed series of steps that shows one known flaw on real Kafka. Its script is a function that takes a
 `Stage`. Its control is the same script without the decisive step, and must pass. The nemesis is the thread that
 injects faults: the script hands each fault to it and waits.
 """
@@ -40,11 +40,11 @@ _POLL_S = 0.1
 
 
 class StepFailed(Exception):
-    """A scenario did not reach a state that it needs. The verdict is then UNKNOWN."""
+    """A reproduction did not reach a state that it needs. The verdict is then UNKNOWN."""
 
 
 class Stage:
-    """Runs the script of one scenario in a thread. Implements `run.execution.Clients` and `Script`.
+    """Runs the script of one reproduction in a thread. Implements `run.execution.Clients` and `Script`.
 
     is_control: the script must leave out the step that causes the flaw.
     clients: one for each client node. The faults are added to the spec as they happen.

@@ -16,7 +16,7 @@ The `Stage` provides the clients and the faults. `stage.place` moves a partition
 `stage.begin` opens a transaction and writes to partitions, and `stage.happens` waits a limited time for a condition.
 """
 
-from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.model.client.operation import READ_COMMITTED
 
@@ -27,7 +27,7 @@ _COMMIT_S, _MARKERS_S = 3.0, 12.0
 
 
 def unreplicated_decision(stage: Stage) -> None:
-    """Run the scenario in which a coordinator sends markers for a decision that is not replicated."""
+    """Reproduce the flaw by which a coordinator sends markers for a decision that is not replicated."""
 
     def log_bytes(broker: int) -> int:
         return sum(file.stat().st_size for file in (stage.cluster.host(broker).folder / "data" / _STATE).glob("*.log"))

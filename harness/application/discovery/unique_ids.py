@@ -20,7 +20,7 @@ _MOST_FIELDS = 8
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class ShortRun:
     """One run without faults."""
 
     plan: Plan
@@ -63,7 +63,7 @@ class Trial:
         return len(feed.samples) < 2 and self.changed_places != self.traced_places(*self.plan.deployment.feeds)
 
 
-def run_trial(plan: Plan, run: Run, patience_us: int | None, progress: ProgressListener) -> Trial:
+def run_briefly(plan: Plan, run: Run, patience_us: int | None, progress: ProgressListener) -> ShortRun:
     """Perform a run whose verdict does not count. Raises InputError.
 
     patience_us: how long a service may be without progress, unless the user has said that; None for the usual time.
@@ -72,11 +72,11 @@ def run_trial(plan: Plan, run: Run, patience_us: int | None, progress: ProgressL
     expected = replace(expected, recover_within_us=expected.recover_within_us or patience_us)
     limited = replace(plan, deployment=replace(plan.deployment, expected=expected))
     with run_directory() as directory:
-        return Trial(plan, plan.perform(limited, run._replace(directory=Path(directory)), progress))
+        return ShortRun(plan, plan.perform(limited, run._replace(directory=Path(directory)), progress))
 
 
-def with_arriving_tokens(best: Trial, run: Run, patience_us: int, progress: ProgressListener) -> Trial:
-    """Return the first trial in which tokens reach the most places. That may be the given one. Raises InputError."""
+def with_arriving_tokens(best: ShortRun, run: Run, patience_us: int, progress: ProgressListener) -> ShortRun:
+    """Return the first run in which tokens reach the most places. That may be the given one. Raises InputError."""
     for index, feed in enumerate(best.plan.deployment.feeds):
         # A change that shows nothing by itself stays: a service may drop each record whose `event_id` it has seen.
         accepted = best
@@ -86,9 +86,9 @@ def with_arriving_tokens(best: Trial, run: Run, patience_us: int, progress: Prog
                 continue
             feeds[index] = with_unique(feeds[index], name)
             plan = replace(best.plan, deployment=replace(best.plan.deployment, feeds=tuple(feeds)))
-            trial = run_trial(plan, run, patience_us, progress)
-            if trial.has_finished and trial.changed_places >= accepted.changed_places:
-                accepted = trial
-                if trial.traced_places(feed) > best.traced_places(feed):
-                    best = trial
+            short_run = run_briefly(plan, run, patience_us, progress)
+            if short_run.has_finished and short_run.changed_places >= accepted.changed_places:
+                accepted = short_run
+                if short_run.traced_places(feed) > best.traced_places(feed):
+                    best = short_run
     return best

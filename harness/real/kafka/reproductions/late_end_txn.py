@@ -15,7 +15,7 @@ and writes to a partition, `stage.happens` waits a limited time for a condition,
 """
 
 from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
-from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage, StepFailed
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage, StepFailed
 
 #: How long the late copy gets to take effect.
 _ARRIVAL_S = 10.0
@@ -24,7 +24,7 @@ _BEFORE_LATE_MARKER = 3
 
 
 def late_end_txn(stage: Stage) -> None:
-    """Run the scenario in which a late EndTxn ends the producer's next transaction."""
+    """Reproduce the flaw by which a late EndTxn ends the producer's next transaction."""
 
     def deliver_the_copy() -> None:
         stage.end(stall)

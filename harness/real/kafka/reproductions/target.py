@@ -1,7 +1,7 @@
-"""A run of a scenario: its cluster, its settings and its script.
+"""A run of a reproduction: its cluster, its settings and its script.
 
-A scenario shows one known flaw on real Kafka. Its script is a function that drives the clients and injects the faults
-step by step. The control is the same script without the decisive step, and must pass.
+A reproduction shows one known flaw on real Kafka. Its script is a function that drives the clients and injects the
+faults step by step. The control is the same script without the decisive step, and must pass.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -11,12 +11,12 @@ from fencepost.harness.real.java.class_paths import is_before, release_of
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
-from fencepost.harness.real.kafka.scenarios.counted_twice import counted_twice
-from fencepost.harness.real.kafka.scenarios.late_end_txn import late_end_txn
-from fencepost.harness.real.kafka.scenarios.late_join import late_join
-from fencepost.harness.real.kafka.scenarios.stage import Stage
-from fencepost.harness.real.kafka.scenarios.unreplicated_decision import unreplicated_decision
-from fencepost.harness.real.kafka.scenarios.unstored_start import LOCK_MS, unstored_start
+from fencepost.harness.real.kafka.reproductions.counted_twice import counted_twice
+from fencepost.harness.real.kafka.reproductions.late_end_txn import late_end_txn
+from fencepost.harness.real.kafka.reproductions.late_join import late_join
+from fencepost.harness.real.kafka.reproductions.stage import Stage
+from fencepost.harness.real.kafka.reproductions.unreplicated_decision import unreplicated_decision
+from fencepost.harness.real.kafka.reproductions.unstored_start import LOCK_MS, unstored_start
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
@@ -42,7 +42,7 @@ _SETTINGS = {
 _PRODUCER = {"transaction.timeout.ms": "60000", "delivery.timeout.ms": "60000"}
 
 
-class FlawScenario(NamedTuple):
+class Reproduction(NamedTuple):
     """A script, and the cluster and clients that it needs."""
 
     script: Callable[[Stage], None]
@@ -50,37 +50,37 @@ class FlawScenario(NamedTuple):
     choice: ClientChoice
 
 
-SCENARIOS: Mapping[str, FlawScenario] = {
-    "late-end-txn": FlawScenario(
+REPRODUCTIONS: Mapping[str, Reproduction] = {
+    "late-end-txn": Reproduction(
         late_end_txn, Shape(controllers=1, brokers=3, clients=1, combined=True), ClientChoice(has_transactions=True)
     ),
-    "unreplicated-decision": FlawScenario(
+    "unreplicated-decision": Reproduction(
         unreplicated_decision, Shape(controllers=1, brokers=4, clients=2), ClientChoice(has_transactions=True)
     ),
-    "late-join": FlawScenario(
+    "late-join": Reproduction(
         late_join,
         Shape(controllers=1, brokers=1, clients=3, combined=True),
         ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
     ),
-    "unstored-start": FlawScenario(
+    "unstored-start": Reproduction(
         unstored_start, Shape(controllers=1, brokers=1, clients=3, combined=True), ClientChoice(has_share_groups=True)
     ),
-    "counted-twice": FlawScenario(
+    "counted-twice": Reproduction(
         counted_twice, Shape(controllers=1, brokers=1, clients=1, combined=True), ClientChoice(is_tiered=True)
     ),
 }
 
 
-class ScenarioTarget(KafkaTarget):
+class ReproductionTarget(KafkaTarget):
     """Starts real brokers as its base class does, but runs a script in place of random operations and faults.
 
-    name: of one of `SCENARIOS`.
+    name: of one of `REPRODUCTIONS`.
     Raises InputError if the release is too old.
     """
 
     def __init__(self, name: str, is_control: bool, class_path: str, setup: dict[str, Any]) -> None:
-        self._scenario, self._is_control = SCENARIOS[name], is_control
-        shape, choice = self._scenario.shape, self._scenario.choice
+        self._reproduction, self._is_control = REPRODUCTIONS[name], is_control
+        shape, choice = self._reproduction.shape, self._reproduction.choice
         if choice.consumer and is_before(release_of(class_path), "4"):  # those settings choose KIP-848
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
         if choice.is_tiered and is_before(release_of(class_path), "3.9"):
@@ -105,7 +105,7 @@ class ScenarioTarget(KafkaTarget):
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Stage:
         for client in cluster.client_ids:
             cluster.host(client)  # creates the client's host, so that faults can hit its links
-        return Stage(self._scenario.script, self._is_control, cluster, spec)
+        return Stage(self._reproduction.script, self._is_control, cluster, spec)
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         """Return no faults: the script injects its own."""

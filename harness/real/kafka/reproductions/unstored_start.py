@@ -8,7 +8,7 @@ In the control, the member accepts one earlier record, which stores the start of
 """
 
 from fencepost.harness.real.kafka.clients.share_workload import drain, write
-from fencepost.harness.real.kafka.scenarios.stage import TOPIC, Stage
+from fencepost.harness.real.kafka.reproductions.stage import TOPIC, Stage
 from fencepost.harness.simulation.share_workload import SHARE_GROUPS
 from fencepost.histories.workload import Op
 
@@ -20,7 +20,7 @@ _POLL = Op(group=_GROUP, topics=[TOPIC])
 
 
 def unstored_start(stage: Stage) -> None:
-    """Run the scenario in which a share group loses records before its first acknowledgement."""
+    """Reproduce the flaw by which a share group loses records before its first acknowledgement."""
 
     def gets_records(client: int, accepts: bool) -> bool:
         """Write a record, and poll once. Only a record that follows the leader's first fetch is delivered."""

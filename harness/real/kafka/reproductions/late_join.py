@@ -17,7 +17,7 @@ from confluent_kafka import KafkaException
 
 from fencepost.harness.real.kafka.clients.librdkafka.library import error_name
 from fencepost.harness.real.kafka.clients.librdkafka.member import Member, with_offsets
-from fencepost.harness.real.kafka.scenarios.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
 from fencepost.harness.simulation.workload import GROUPS, PARTITIONS
 from fencepost.histories.vocabulary import DescribeGroup
 from fencepost.histories.workload import Op
@@ -31,7 +31,7 @@ _NOT_READY = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.C
 
 
 def late_join(stage: Stage) -> None:
-    """Run the scenario in which a late copy of a member's first heartbeat confirms a revocation."""
+    """Reproduce the flaw by which a late copy of a member's first heartbeat confirms a revocation."""
 
     def polled(client: int) -> set[str]:
         """Poll once, and return the partitions that the consumer then owns."""

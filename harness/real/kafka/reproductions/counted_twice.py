@@ -9,7 +9,7 @@ The control has no restart.
 
 from fencepost.harness.real.kafka.clients.share_workload import write
 from fencepost.harness.real.kafka.clients.tiers import tiers_of
-from fencepost.harness.real.kafka.scenarios.stage import FIRST, TOPIC, Stage
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, TOPIC, Stage
 from fencepost.histories.tiered_storage import TIERED_TOPIC
 from fencepost.histories.workload import Op
 
@@ -20,7 +20,7 @@ _EXPIRY_S = 20.0
 
 
 def counted_twice(stage: Stage) -> None:
-    """Run the scenario in which a new leader counts its copied segments twice."""
+    """Reproduce the flaw by which a new leader counts its copied segments twice."""
 
     def configure(name: str, value: str) -> None:
         stage.must(0, Op("alter-config", key=TOPIC, name=name, value=value, retry=True))
