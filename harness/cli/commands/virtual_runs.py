@@ -167,7 +167,9 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         replay_output.add_comparison(screen, compared)
     else:
         screen.heading(("different", "bold red"), f"  {where}", hang=11)
-        causes = ["the application's code has changed since this run was stored"] if is_changed else []
+        # The hash covers Fencepost's description of the services, which another release may write differently.
+        has = "has" if compared.model == replays.SAME else "may have"
+        causes = [f"the application's code {has} changed since this run was stored"] if is_changed else []
         screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
     screen.listed("program", ["ran again, as it is now; this is its verdict:"])
     _show(screen, result)

@@ -105,6 +105,10 @@ def test_a_failure_is_repeated_shrunk_and_replayed(fencepost: Command) -> None:
     code, out, _ = fencepost("replay", "--json", shrunk["run_directory"])
     again = json.loads(out)["application"]
     assert (code, again["code"], again["verdict"]) == (2, "changed", "valid")
+    assert "code has changed" in fencepost("replay", shrunk["run_directory"])[1]
+    results = Path(shrunk["run_directory"], "results.json")
+    results.write_text(results.read_text().replace(result["written_by"]["model"], "of another release"))
+    assert "code may have changed" in fencepost("replay", shrunk["run_directory"])[1]
 
 
 def test_the_command_of_somebody_elses_run_needs_consent(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
