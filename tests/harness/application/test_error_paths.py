@@ -51,7 +51,7 @@ async def main():
                                 auto_offset_reset="earliest")
     async with AIOKafkaProducer(bootstrap_servers=SERVERS, acks="all") as producer, consumer:
         async for record in consumer:
-            topic = "out" if record.value.isascii() else "dead"
+            topic = "out" if record.value.isascii() and record.value != b"{}" else "dead"
             sent = producer.send_and_wait(topic, record.value, record.key)
             await asyncio.gather(sent, return_exceptions=IS_CARELESS and topic == "dead")
             await consumer.commit()
@@ -176,7 +176,8 @@ async def main():
         while True:
             for records in (await consumer.getmany(timeout_ms=5000)).values():
                 for record in records:
-                    sql("INSERT OR IGNORE INTO outbox VALUES (?, 0)", [record.key.decode()])
+                    if b'"id"' in record.value:
+                        sql("INSERT OR IGNORE INTO outbox VALUES (?, 0)", [record.key.decode()])
                 await consumer.commit()
             for (row,) in sql("SELECT id FROM outbox WHERE due < ?", [time.time()]).fetchall():
                 sql("UPDATE outbox SET due = ? WHERE id = ?", [time.time() + 300, row])
@@ -193,7 +194,7 @@ def test_an_outbox_that_nobody_has_declared_holds_its_rows_too(execute: Execute,
     result = execute(
         UNDECLARED_OUTBOX, switch, "--feed in:10/s --duration 3s --virtual-time --jobs 1 --case Produce/kill-before"
     )
-    assert result["verdict"] == verdict, (result["gaps"], result["cases"][0]["reason"])
+    assert result["verdict"] == verdict, (result["gaps"], [case["reason"] for case in result.get("cases", ())])
 
 
 def test_the_time_limit_ends_a_program_that_spins(execute: Execute) -> None:
