@@ -56,11 +56,15 @@ class Step(NamedTuple):
 
     @property
     def is_as_shown(self) -> bool:
+        """Whether the output matches, and no omission hides "not tried"."""
+        return self.matches and len(_NOT_TRIED.findall(self.output)) <= len(_NOT_TRIED.findall(self.shown))
+
+    @property
+    def matches(self) -> bool:
         verdict = self.shown.partition("\n")[0].partition(" ")[0].removesuffix(":")
         fits = self.code == _EXIT_CODES[verdict] if verdict in _EXIT_CODES else self.code in _EXIT_CODES.values()
         renewed = with_numbers_of(self.output, self.shown)
-        hides_untried = len(_NOT_TRIED.findall(self.output)) > len(_NOT_TRIED.findall(self.shown))
-        if not fits or renewed is None or hides_untried:
+        if not fits or renewed is None:
             return False
         return _teaches_the_same(self.shown, renewed) if _VARIES.search(self.command) else renewed == self.shown
 

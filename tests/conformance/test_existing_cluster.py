@@ -181,8 +181,10 @@ def test_the_how_to(
 ) -> None:
     monkeypatch.setenv("BROKERS", kafka.plain)
     (tmp_path / "kafka-1.pid").write_text(str(kafka.pid))
+    # The pause may or may not outlast a consumer's session.
+    races = {"--pause": ["VALID: 1 run with 1 fault ... not tried: one broker ... consumer groups held ..."]}
     try:
-        assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="An existing cluster"))
+        assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="An existing cluster"), races)
     finally:
         os.kill(kafka.pid, signal.SIGCONT)
     report = json.loads((tmp_path / "store" / "real-kafka-1" / "results.json").read_text())

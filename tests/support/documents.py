@@ -40,7 +40,7 @@ def assert_as_shown(steps: Iterable[Step], races: Mapping[str, Sequence[str]] | 
     wrong = []
     for step in steps:
         others = [shown for part, listed in (races or {}).items() if part in step.command for shown in listed]
-        if not any(step._replace(shown=shown).is_as_shown for shown in (step.shown, *others)):
+        if not (step.is_as_shown or any(step._replace(shown=shown).matches for shown in others)):
             wrong.append(step.report())
     if wrong:
         pytest.fail("\n".join(wrong), pytrace=False)
