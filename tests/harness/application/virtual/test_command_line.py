@@ -241,9 +241,10 @@ def test_the_bugs_of_aiokafka_are_found_and_shrunk(fencepost: Command) -> None:
     out = in_new_process("client", "aiokafka", "--virtual-time", "--no-sweep", "--budget", "1h").stdout
     words = " ".join(out.split())
     assert re.search(r"stop was called .* faults to [12], with only the consumer", words)
-    found = re.search(r"ProducerRecovers in [^:]*, shrunk to [12] fault.*OutOfOrderSequence.*? (store/\S+)", words)
+    found = re.search(r"ProducerRecovers in [^:]*, shrunk to [12] fault.*? (store/\S+)", words)
     assert found is not None
-    assert fencepost("replay", found[1])[0] == 0
+    code, out, _ = fencepost("replay", found[1])
+    assert (code, "OutOfOrderSequence" in out) == (0, True)
 
 
 def test_a_service_that_never_ends_is_stopped(fencepost: Command) -> None:
