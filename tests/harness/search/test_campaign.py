@@ -164,9 +164,9 @@ def test_campaigns_of_other_options_have_summaries_of_their_own(config):
         *(
             replace(config, **change)
             for change in (
-                {"tested": RunSpec(seed=0, duration_us=2_000_000)},
-                {"tested": RunSpec(seed=0, draw_from="core")},
-                {"tested": RunSpec(seed=0, properties={"min.insync.replicas": "1"})},
+                {"subject": SimulatedSeeds(RunSpec(seed=0, duration_us=2_000_000))},
+                {"subject": SimulatedSeeds(RunSpec(seed=0, draw_from="core"))},
+                {"subject": SimulatedSeeds(RunSpec(seed=0, properties={"min.insync.replicas": "1"}))},
                 {"keep": "all"},
                 {"until_failure": True},
             )
