@@ -182,7 +182,12 @@ def test_the_how_to(
     monkeypatch.setenv("BROKERS", kafka.plain)
     (tmp_path / "kafka-1.pid").write_text(str(kafka.pid))
     # The pause may or may not outlast a consumer's session.
-    races = {"--pause": ["VALID: 1 run with 1 fault ... not tried: one broker ... consumer groups held ..."]}
+    races = {
+        "--pause": [
+            "VALID: 1 run with 1 fault ... not tried: one broker ... consumer groups held ..."
+            " real kafka, 1 broker, 6 clients, at 127.0.0.1:29023 ..."
+        ]
+    }
     try:
         assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="An existing cluster"), races)
     finally:

@@ -121,7 +121,11 @@ def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
 @pytest.mark.conformance
 def test_the_how_to(tmp_path: Path) -> None:
     races = {
-        "kill,isolate": ["VALID: 1 run with ... single controller ... acknowledged records 1 written, 1 read back ..."],
+        "kill,isolate": [
+            "VALID: 1 run with ... single controller ... acknowledged records 1 written, 1 read back ..."
+            " real kafka, 3 combined nodes, 6 clients, on this machine ..."
+            " replay fencepost real kafka --combined --schedule store/real-kafka-1"
+        ],
         "conform": ["... run store/real-kafka-1: Kafka 4.4.0, ... model 20 seeds; ... agrees responses: 30 ..."],
     }
     assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="Brokers on your machine"), races)
