@@ -23,7 +23,7 @@ _REGISTER = models.Register("etcd", 0, cas=True)
 class Case(NamedTuple):
     """A history's name and generator, with our model and the name of Porcupine's model.
 
-    is_file: it is one of many small files, which all run in one process.
+    file_set: the name of the set of small files that it belongs to. Such files all run in one process.
     """
 
     name: str
@@ -31,7 +31,7 @@ class Case(NamedTuple):
     model: Model
     porcupine: str
     engines: tuple[str, ...] = ("compiled", "pure")
-    is_file: bool = False
+    file_set: str | None = None
 
 
 def _crashing(share: float, bad: bool) -> Callable[[], list[Operation]]:
@@ -105,12 +105,12 @@ def porcupine_data(folder: Path) -> list[Case]:
     data = folder / "test_data" if (folder / "test_data").is_dir() else folder
     jepsen, kv = data / "jepsen", data / "kv"
     found = [
-        Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", is_file=True)
+        Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", file_set="etcd")
         for path in sorted(jepsen.glob("*.log"))
         if path.stat().st_size
     ]
     found += [
-        Case(f"kv {path.stem}", partial(_read, path, "kv"), models.make_model("kv"), "kv", is_file=True)
+        Case(f"kv {path.stem}", partial(_read, path, "kv"), models.make_model("kv"), "kv", file_set="kv")
         for path in sorted(kv.glob("*.txt"))
     ]
     return found + [
@@ -119,7 +119,7 @@ def porcupine_data(folder: Path) -> list[Case]:
             partial(_read, path, "kv"),
             models.make_model("kv", whole=True),
             "kv whole",
-            is_file=True,
+            file_set="kv as one object",
         )
         for path in sorted(kv.glob("c[01][01]-*.txt"))
     ]

@@ -8,7 +8,8 @@ process. Its memory is the growth of that process's peak during the check.
 
 `--porcupine` needs Go. Our driver in benchmarks/porcupine checks the same operations, with the release of Porcupine
 that its go.mod pins. Its memory is the peak of the whole process. The last column is Porcupine's time divided by the
-first engine's. FOLDER adds Porcupine's own histories: it is their folder `test_data`, or the one above.
+first engine's. FOLDER adds Porcupine's own histories: it is their folder `test_data`, or the one above. Each set
+of them ends the output with its totals and its median ratio.
 """
 
 import argparse
@@ -18,10 +19,12 @@ import multiprocessing
 import os
 import resource
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections import defaultdict
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -65,7 +68,7 @@ def _cases(histories: Path | None) -> list[Case]:
 
 
 def _repeat_s(case: Case) -> float:
-    return _REPEAT_FILE_S if case.is_file else _REPEAT_S
+    return _REPEAT_FILE_S if case.file_set else _REPEAT_S
 
 
 def _measure(histories: Path | None, place: int, engine: Any, timeout_s: float) -> Measured:
@@ -152,6 +155,27 @@ def _ratio(ours: Measured, theirs: Measured) -> str:
     return f"{'>' if theirs.verdict == 'unknown' else ''}{theirs.seconds / ours.seconds:,.1f}".rjust(10)
 
 
+def totals_line(file_set: str, pairs: list[tuple[Measured, Measured]]) -> str:
+    """Return the totals of a set of files. Each pair has our result and Porcupine's.
+
+    Only histories that both have decided in the same way count, because the time of any other is not comparable.
+    """
+    times_s = [
+        (ours.seconds, theirs.seconds)
+        for ours, theirs in pairs
+        if ours.seconds and theirs.seconds and ours.verdict == theirs.verdict != "unknown"
+    ]
+    agreed = f"{file_set}: the same verdict for {len(times_s)} of {len(pairs)}"
+    if not times_s:
+        return agreed
+    ours_s, theirs_s = map(sum, zip(*times_s, strict=True))
+    ratios = [theirs / ours for ours, theirs in times_s]
+    return (
+        f"{agreed}, in {1000 * ours_s:,.1f} ms and Porcupine's {1000 * theirs_s:,.1f} ms; "
+        f"ratio {theirs_s / ours_s:,.1f}, median {statistics.median(ratios):,.1f}, lowest {min(ratios):,.1f}"
+    )
+
+
 def _is_named(case_name: str, names: list[str]) -> bool:
     return not names or any(name in case_name for name in names)
 
@@ -184,12 +208,13 @@ def main(arguments: list[str] | None = None) -> None:
             return
         columns = engines + ["Porcupine"] * (binary is not None)
         print(f"{'history':42}" + "".join(f"{name:>33}" for name in columns) + "     ratio" * (binary is not None))
+        by_file_set = defaultdict[str, list[tuple[Measured, Measured]]](list)
         for place, case in enumerate(cases):
             if not _is_named(case.name, options.names):
                 continue
             found = []
             for engine in engines:
-                with contextlib.nullcontext(for_files) if case.is_file else _process() as process:
+                with contextlib.nullcontext(for_files) if case.file_set else _process() as process:
                     found.append(
                         process.submit(_measure, histories, place, engine, options.timeout).result()
                         if engine in case.engines
@@ -199,7 +224,11 @@ def main(arguments: list[str] | None = None) -> None:
             if binary is not None:
                 found.append(measure_porcupine(binary, case, options.timeout))
                 ratio = _ratio(found[0], found[-1])
+                if case.file_set:
+                    by_file_set[case.file_set].append((found[0], found[-1]))
             print(f"{case.name:42}" + "".join(" " + one.words() for one in found) + ratio, flush=True)
+        for file_set, pairs in by_file_set.items():
+            print(totals_line(file_set, pairs))
 
 
 if __name__ == "__main__":

@@ -8,10 +8,11 @@ import pytest
 
 from benchmarks import isolation, linearizability
 from benchmarks.cases import porcupine_data
+from benchmarks.linearizability import Measured, totals_line
 
 
 @pytest.mark.parametrize("folder", [".", "test_data"])
-def test_data_files_are_judged_but_for_empty_ones(tmp_path: Path, folder: str) -> None:
+def test_data_files_are_checked_unless_they_are_empty(tmp_path: Path, folder: str) -> None:
     for name, text in (
         ("jepsen/etcd_094.log", "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n"),
         ("jepsen/etcd_095.log", ""),
@@ -23,6 +24,17 @@ def test_data_files_are_judged_but_for_empty_ones(tmp_path: Path, folder: str) -
     found = porcupine_data(tmp_path / folder)
     assert [case.name for case in found] == ["etcd_094", "kv c01-ok", "kv c01-ok, as one object"]
     assert len(found[0].make()) == 1
+
+
+def test_totals_count_only_histories_with_the_same_verdict() -> None:
+    ours = Measured(0.001, 0, "valid")
+    agreed = [(ours, Measured(seconds, 0, "valid")) for seconds in (0.002, 0.004, 0.024)]
+    undecided = Measured(10.0, 0, "unknown")
+    others = [(ours, Measured(1.0, 0, "invalid")), (ours, Measured(None, 0, "out of memory")), (undecided, undecided)]
+    assert totals_line("etcd", agreed + others) == (
+        "etcd: the same verdict for 3 of 6, in 3.0 ms and Porcupine's 30.0 ms; ratio 10.0, median 4.0, lowest 2.0"
+    )
+    assert totals_line("etcd", others) == "etcd: the same verdict for 0 of 3"
 
 
 def test_a_folder_without_histories_is_refused(tmp_path: Path) -> None:
