@@ -15,7 +15,7 @@ from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import EventRouter
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Assumption, Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
 from fencepost.checkers.policy.damage import Basis
 from fencepost.checkers.policy.policy import Finding
@@ -148,6 +148,7 @@ class BaseChecker(EventRouter):
         cause: Cause = NO_CAUSE,
         records: Iterable[str] = (),
         is_on_one_branch: bool = False,
+        assumes: tuple[Assumption, ...] = (),
         decisive: Event | None = None,
         against: Event | None = None,
         details: Details = NO_DETAILS,
@@ -159,6 +160,7 @@ class BaseChecker(EventRouter):
         records, details: the application's records and the other things that the message names, as data.
         is_on_one_branch: the finding stands even if the quorum has lost its disks and committed different metadata
             afterwards, so that loss does not explain it.
+        assumes: what this finding rests on, besides what its rule does.
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.
@@ -170,9 +172,10 @@ class BaseChecker(EventRouter):
         is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         blamed = (event.node if node is None else node, *details.nodes)
-        basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if rule.assumes else Basis()
+        assumes += rule.assumes
+        basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
         is_waived = claim == ClaimKind.RECOVERY and rule.name in self.header.waived_rules
-        finding = Finding(cause, rule.assumes, events, basis, is_on_one_branch, is_waived)
+        finding = Finding(cause, assumes, events, basis, is_on_one_branch, is_waived)
         decision = self.state.policy.decide(finding)
         if decision.reason is None:
             checks.violated += 1

@@ -1,7 +1,8 @@
 """Checks that a process never goes back to an older epoch.
 
 *EpochFencing.* Within a process these never decrease: the partition epoch of a partition (with the same topic id), the
-broker's own epoch, and the epoch in which a controller writes.
+broker's own epoch, and the epoch in which a controller writes. A broker forgets a partition's epochs when it deletes
+the replica. It can then get an older one, but only after a catastrophic fault has destroyed committed metadata.
 
 *LeaderEpochMonotone.* Example: a new controller resends its state, and broker 2, already the leader in epoch 4, starts
 epoch 4 again.
@@ -11,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import INTACT_METADATA, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -103,5 +104,10 @@ class EpochOrder(BaseChecker):
                 f"after it had applied {known[0]} (event {known[1]}). Epochs must never decrease within a process.",
                 event,
                 (known[1],),
+                assumes=INTACT_METADATA if self._has_deleted_replica(event, topic_id, known[1]) else (),
             )
         applied[what] = (epoch, event.index)
+
+    def _has_deleted_replica(self, event: ev.Observation, topic_id: str, after: int) -> bool:
+        stops = self.state.timeline.later(after, ev.ReplicaStopped, node=event.node, key=event.key)
+        return any(stop.deleted and stop.topic_id == topic_id for stop in stops)

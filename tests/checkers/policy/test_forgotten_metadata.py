@@ -8,6 +8,7 @@ from partition_history import INVOKE, OK, PartitionHistory
 
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.derived.metadata import Images
+from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
 from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.histories.event import FAULT
 
@@ -117,3 +118,29 @@ def test_once_all_nodes_agree_only_forgotten_topics_are_excused(
     history.add(FAULT, "recovered")
     history.creates(topic, is_committed=False)
     assert history.broken() == ["AcknowledgedMetadataWrite"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("stopped", "is_deleted", "is_wiped", "broken"),
+    [
+        (3, True, True, []),
+        (3, True, False, ["EpochFencing"]),
+        (3, False, True, ["EpochFencing"]),
+        (2, True, True, ["EpochFencing"]),
+    ],
+)
+def test_only_a_deleted_replica_may_return_to_an_older_epoch_after_the_loss(
+    stopped: int, is_deleted: bool, is_wiped: bool, broken: list[str]
+) -> None:
+    history = PartitionHistory(beyond=["wiped-disk"])
+    history.sees_isr(3, 0, 1, (1, 3))
+    history.about("replica-stopped", stopped, {"deleted": is_deleted}, leader_epoch=0)
+    if is_wiped:
+        history.add(FAULT, "wiped-disk", value={"nodes": [101, 102], "beyond": True})
+        for voter in (101, 102):
+            history.observe(
+                "disk-lost", voter, "__cluster_metadata-0", {"from_offset": 0, "end_offset": 9, "wiped": True}
+            )
+    history.opened(3, 0)
+    history.follows(3, 1, 0)
+    assert broken_rules(history.header, history.events, EpochOrder) == broken
