@@ -13,6 +13,7 @@ from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.event import FAULT
 from fencepost.model.broker.log_retention import LogRetention
 from fencepost.model.broker.partition import Partition
 
@@ -25,6 +26,7 @@ def committed(**settings: str) -> PartitionHistory:
     history = PartitionHistory(
         properties={"log.cleanup.policy": "delete", "log.retention.bytes": "-1"},
         timing={"log_retention_us": 5 * SECOND},
+        recovery_us={"replicas": 2 * SECOND},
     )
     for name, value in settings.items():
         fields = {"resource_type": "topic", "resource_name": "orders", "name": name.replace("_", "."), "value": value}
@@ -93,6 +95,27 @@ def test_a_replica_that_is_assigned_again_gets_a_new_log(added: int, broken: lis
     history = deletes(committed(), 2)
     history.commit(history.change(replicas=[1, 2, 3], adding_replicas=[added]))
     history.opened(2, 0)
+    assert rules(history) == broken
+
+
+@pytest.mark.parametrize(
+    ("restarted", "dead", "waited_us", "broken"),
+    [
+        (3, [], 2 * SECOND - 10_000, []),
+        (3, [], 2 * SECOND, [RETURNS]),
+        (3, [101, 102], 2 * SECOND, []),
+        (3, [101], 2 * SECOND, [RETURNS]),
+        (2, [101, 102], 2 * SECOND, [RETURNS]),
+    ],
+)
+def test_a_follower_begins_again_in_time_unless_it_cannot_register(
+    restarted: int, dead: list[int], waited_us: int, broken: list[str]
+) -> None:
+    history = deletes(committed())
+    history.observe("node-started", restarted, None, incarnation=2)
+    healed = history.add(FAULT, "heal", value={"quiet_us": waited_us, "outside": dead})
+    end = history.add(FAULT, "quiet-end", value={"nodes": {}})
+    history.events[-1] = end._replace(time_us=healed.time_us + waited_us)
     assert rules(history) == broken
 
 
