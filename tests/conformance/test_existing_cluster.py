@@ -184,7 +184,7 @@ def test_the_how_to(
     # The pause may or may not outlast a consumer's session.
     races = {
         "--pause": [
-            "VALID: 1 run with 1 fault ... not tried: one broker ... consumer groups held ..."
+            "VALID: 1 run with 1 fault ... not tried: one broker; use three ... consumer groups held ..."
             " real kafka, 1 broker, 6 clients, at 127.0.0.1:29023 ..."
         ]
     }

@@ -32,8 +32,8 @@ def why_unchallenged(claim: Claim, in_pytest: bool) -> str:
     """
     for spare, node in _NODES.items():
         if claim.counts.get(spare) == 0:
-            argument = f"{node}s=3" if in_pytest else f"--{node}s 3"
-            return f"one {node}; use {argument}"
+            # No option is named, because none sets the size of an existing cluster.
+            return f"one {node}; use {node}s=3" if in_pytest else f"one {node}; use three"
     never, kinds = _NEVER.get(claim.kind, ("no fault", _KILLS))
     return f'{never}; use {kinds} and duration="10s"' if in_pytest else never
 
