@@ -34,14 +34,16 @@ class Sources(NamedTuple):
     libraries: tuple[str, ...]
 
 
-def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
-    """Read the sources of all services.
+def is_description_hashed(deployment: Deployment) -> bool:
+    """Return whether the hash covers the deployment's description: always, except for one command without a file."""
+    return deployment.file is not None or len(deployment.services) != 1
 
-    The hash also covers the deployment's description, unless that is a single command that comes from no file.
-    """
+
+def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
+    """Read the sources of all services."""
     commands = [service.command for service in deployment.services]
     by_service = [_of_command(command.words_with({}), directory / (command.directory or "")) for command in commands]
-    if deployment.file is None and len(by_service) == 1:
+    if not is_description_hashed(deployment):
         return by_service[0]
     # `store` is only the folder for the results, so it must not change the hash.
     described = repr((by_service, replace(deployment, store=Path()), deployment.command_lines()))

@@ -24,6 +24,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.shrinking.exact_shrinking import began_us
 from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
+from fencepost.harness.application.virtual.sources import is_description_hashed
 from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
 from fencepost.harness.application.virtual.virtual_time import VirtualTime
@@ -148,8 +149,8 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         result = plan.run(command.run._replace(is_quiet=True), watch)
         compared = replays.replay(run_dir, watch, result.run)
         where = time.difference(run_dir, result)
-    is_changed = time.sources.digest != command.sources
-    is_explained = is_changed or compared.model != replays.SAME
+    code = _compare_code(time, command, compared.model)
+    is_explained = code != replays.SAME or compared.model != replays.SAME
     if where is None:
         verdict = "valid"
     elif is_explained:
@@ -158,7 +159,7 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         verdict = "invalid"
     if as_json:
         again: dict[str, Any] = {name: result.report[name] for name in ("verdict", "violations", "gaps")}
-        again |= {"difference": where, "code": replays.CHANGED if is_changed else replays.SAME}
+        again |= {"difference": where, "code": code}
         own = {"verdict": verdict, "identical": where is None, "application": again}
         output.print_json(replay_output.replay_data(compared) | own)
         return EXIT_CODES[verdict]
@@ -167,13 +168,21 @@ def _compare(plan: Plan, time: VirtualTime, command: StoredCommand, run_dir: Pat
         replay_output.add_comparison(screen, compared)
     else:
         screen.heading(("different", "bold red"), f"  {where}", hang=11)
-        # The hash covers Fencepost's description of the services, which another release may write differently.
-        has = "has" if compared.model == replays.SAME else "may have"
-        causes = [f"the application's code {has} changed since this run was stored"] if is_changed else []
+        has = "has" if code == replays.CHANGED else "may have"
+        causes = [] if code == replays.SAME else [f"the application's code {has} changed since this run was stored"]
         screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
     screen.listed("program", ["ran again, as it is now; this is its verdict:"])
     _show(screen, result)
     return EXIT_CODES[verdict]
+
+
+def _compare_code(time: VirtualTime, command: StoredCommand, model: str) -> str:
+    """Return whether the application's code is the `same` as in the stored run, has `changed`, or that is `unknown`."""
+    if time.sources.digest == command.sources:
+        return replays.SAME
+    # Another release may describe the same services differently.
+    is_in_doubt = model != replays.SAME and is_description_hashed(time.deployment)
+    return replays.UNKNOWN_MODEL if is_in_doubt else replays.CHANGED
 
 
 def _show(screen: Screen, result: ApplicationResult) -> None:

@@ -108,7 +108,19 @@ def test_a_failure_is_repeated_shrunk_and_replayed(fencepost: Command) -> None:
     assert "code has changed" in fencepost("replay", shrunk["run_directory"])[1]
     results = Path(shrunk["run_directory"], "results.json")
     results.write_text(results.read_text().replace(result["written_by"]["model"], "of another release"))
-    assert "code may have changed" in fencepost("replay", shrunk["run_directory"])[1]
+    assert "code has changed" in fencepost("replay", shrunk["run_directory"])[1]
+
+
+def test_another_release_cannot_tell_whether_the_services_of_a_file_have_changed(fencepost: Command) -> None:
+    Path("fencepost.toml").write_text(f"command = {json.dumps([sys.executable, 'app.py', 'no'])}")
+    result = json.loads(fencepost("exec", "--virtual-time", "--json", *SMALL, "--schedule", "lost-ack")[1])
+    stored = Path(result["run_directory"])
+    Path("app.py").write_text(PRODUCER.replace("range(8)", "range(7)"))
+    assert json.loads(fencepost("replay", "--json", stored)[1])["application"]["code"] == "changed"
+    results = stored / "results.json"
+    results.write_text(results.read_text().replace(result["written_by"]["model"], "of another release"))
+    assert json.loads(fencepost("replay", "--json", stored)[1])["application"]["code"] == "unknown"
+    assert "code may have changed" in fencepost("replay", stored)[1]
 
 
 def test_the_command_of_somebody_elses_run_needs_consent(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
