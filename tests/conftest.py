@@ -37,7 +37,7 @@ _LEFT_OUT = {
     "exhaustive": "is left out of `make conformance`; `make conformance-all` runs it",
     "soak": "takes several seconds; `make soak` runs it",
 }
-#: The tests of these folders spawn their workers, as the commands do. Most need the test's own environment.
+#: The tests of these folders spawn their workers, as the commands do.
 _SPAWNING = ("application", "cli", "client", "project", "runtime", "virtual")
 
 
@@ -50,17 +50,26 @@ def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.Monk
 
 @pytest.fixture(autouse=True)
 def _preloaded_workers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A spawned worker spends most of a second on its imports, so fork it from a server that has done them."""
+    """A spawned worker spends most of a second on its imports, so fork it from a server that has done them.
+
+    The server keeps the environment of its start. So a test that has set a variable still spawns its workers.
+    """
     if request.path.parent.name in _SPAWNING or "forkserver" not in multiprocessing.get_all_start_methods():
         return
-    initialise = Pool.__init__
+    initialise, environment = Pool.__init__, _environment()
 
     def with_server(pool: Pool, *arguments: Any) -> None:
         initialise(pool, *arguments)
+        if _environment() != environment:
+            return
         pool._context = multiprocessing.get_context("forkserver")
         pool._context.set_forkserver_preload(["fencepost.harness.search.soak", "fencepost.harness.search.hunt"])
 
     monkeypatch.setattr(Pool, "__init__", with_server)
+
+
+def _environment() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if name != "PYTEST_CURRENT_TEST"}
 
 
 @pytest.fixture
