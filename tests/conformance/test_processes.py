@@ -61,7 +61,8 @@ def test_nothing_is_left_behind(tmp_path: Path, how: signal.Signals) -> None:
 
 def test_a_process_is_killed_and_started_again() -> None:
     with Processes() as processes:
-        processes.start("name", [sys.executable, "-c", "import time; print('once', flush=True); time.sleep(600)"])
+        # One write, because an unbuffered `print` could be killed before its newline.
+        processes.start("name", [sys.executable, "-c", r"import os, time; os.write(1, b'once\n'); time.sleep(600)"])
         _until(lambda: processes.log_tail("name") == "once", "it said nothing")
         processes.kill("name")
         assert not processes.runs("name")
