@@ -10,7 +10,8 @@ from fencepost.histories.event import Event
 
 
 def results_of(header: dict[str, Any], events: Iterable[Event], *checkers: type[BaseChecker]) -> list[Result]:
-    """The results of the checkers. Fails the test if one of them crashed."""
+    """The results of the checkers. Fails the test if none is given, or if one of them crashed."""
+    assert checkers, "name at least one checker: without one, every history passes"
     results = run_checkers(header, events, checkers)
     crashes = [result.notes for result in results if result.crashed]
     assert not crashes, crashes
