@@ -154,17 +154,26 @@ if not TYPE_CHECKING:
 class WorkQueue:
     """One thread's queue of work. Work that takes no time runs at once if the queue is empty."""
 
-    __slots__ = ("_busy_until_us", "_node")
+    __slots__ = ("_busy_until_us", "_node", "_unfinished")
 
     def __init__(self, node: Process) -> None:
         self._node = node
         self._busy_until_us = -1
+        self._unfinished = 0
 
     def spend(self, work_us: int, callback: Callable[..., None], *args: Any) -> None:
         """Run `callback(*args)` when all earlier work is done and another `work_us` has passed."""
         now_us = self._node.now_us
-        if work_us == 0 and self._busy_until_us < now_us:
+        if work_us == 0 and self._busy_until_us < now_us and not self._unfinished:
             callback(*args)
             return
         self._busy_until_us = max(now_us, self._busy_until_us) + work_us
-        self._node.schedule(self._busy_until_us - now_us, callback, *args)
+        self._unfinished += 1
+        timer = self._node.schedule(self._busy_until_us - now_us, self._finish, callback, *args)
+        if self._node.stalls is not None:
+            # Work is not a timer. If the timer lag delayed it, shorter work would overtake it.
+            self._node.move_timer(timer, self._busy_until_us)
+
+    def _finish(self, callback: Callable[..., None], *args: Any) -> None:
+        self._unfinished -= 1
+        callback(*args)

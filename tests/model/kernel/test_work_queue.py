@@ -6,7 +6,7 @@ from live_cluster import MS, LiveCluster
 from live_zk_cluster import LiveZkCluster
 from zookeeper_ensemble import Ensemble
 
-from fencepost.model.kernel.process import WorkQueue
+from fencepost.model.kernel.process import Stalls, WorkQueue
 from fencepost.model.protocol.controller import AdminRequest
 
 METADATA = {"fencepost_work_partition_metadata_us": "20000"}
@@ -40,6 +40,28 @@ def test_work_that_is_due_now_runs_before_new_work_that_takes_no_time() -> None:
     work_queue.spend(100, node.on_timer, 1)
     simulation.scheduler.run_until(1000)
     assert timer_times(node) == [(1, 100), (2, 100)]
+
+
+def test_late_timers_neither_delay_nor_reorder_a_work_queue() -> None:
+    simulation, _, node, _ = two_nodes()
+    node.stalls = Stalls()
+    node.stalls.timer_lag_us = 500 * MS
+    work_queue = WorkQueue(node)
+    work_queue.spend(20 * MS, node.on_timer, 1)
+    simulation.scheduler.schedule(19 * MS, work_queue.spend, MS, node.on_timer, 2)
+    simulation.scheduler.run_until(1000 * MS)
+    assert timer_times(node) == [(1, 20 * MS), (2, 21 * MS)]
+
+
+def test_a_work_queue_keeps_its_order_across_a_pause() -> None:
+    simulation, _, node, _ = two_nodes()
+    work_queue = WorkQueue(node)
+    work_queue.spend(100, node.on_timer, 1)
+    node.schedule(50, work_queue.spend, 0, node.on_timer, 2)
+    node.pause()
+    simulation.scheduler.schedule(200, node.resume)
+    simulation.scheduler.run_until(1000)
+    assert timer_times(node) == [(1, 200), (2, 200)]
 
 
 def creation_us(live: LiveCluster | LiveZkCluster) -> int:
