@@ -79,6 +79,8 @@ class AdminRequests(EventRouter):
                 if event.type == OK and request.attempts:
                     leftover = replace(request, outcome=INFO, topic_id=None, is_leftover=True, removed=[])
                     requests[event.key].append(leftover)
+                if isinstance(event, DeleteTopic):
+                    self._use_attempts(event.key)
         elif isinstance(event, DeleteTopic) or event.election_type.lower() == "unclean":
             request = self._open[event.process] = AdminRequest(event.index, event.time_us)
             requests.setdefault(event.key, []).append(request)
@@ -91,16 +93,22 @@ class AdminRequests(EventRouter):
                 request.resends += 1
 
     @handles()
-    def _use_attempts(self, event: MetadataApplied) -> None:
-        """Assign each removal to one attempt, which then explains no other."""
+    def _on_applied(self, event: MetadataApplied) -> None:
+        for _, kind, fields in self._view.new_records:
+            if kind == "RemoveTopicRecord" and fields["topic_id"] in self._view.created:
+                self._use_attempts(self._view.name_of(fields["topic_id"]))
+
+    def _use_attempts(self, topic: str) -> None:
+        """Assign each removal of a topic of this name to one attempt, which then explains no other.
+
+        No assignment is final, because a response can show that another request has made a removal.
+        """
         view = self._view
-        for _, kind, fields in view.new_records:
-            if kind == "RemoveTopicRecord" and (topic_id := fields["topic_id"]) in view.created:
-                request = self.deletion(
-                    view.name_of(topic_id), topic_id, view.created[topic_id], view.removed[topic_id]
-                )
-                if request is not None and topic_id not in request.removed:
-                    request.removed.append(topic_id)
+        for deletion in self._deletions.get(topic, ()):
+            deletion.removed.clear()
+        for topic_id in filter(view.removed.__contains__, view.ids_of(topic)):
+            if request := self.deletion(topic, topic_id, view.created[topic_id], view.removed[topic_id]):
+                request.removed.append(topic_id)
 
     def _is_used_up(self, request: AdminRequest, topic_id: str) -> bool:
         """Whether each attempt of an indeterminate request has deleted another topic than this one."""

@@ -40,3 +40,17 @@ def test_an_indeterminate_election_needs_a_second_attempt_for_a_second_loss(resu
         history.commit(history.change((winner,), winner))
         history.leads(winner, epoch + 1, (winner,), partition_epoch=2 * epoch + 2)
     assert ("LeaderCompleteness" not in history.rules()) == is_explained
+
+
+@pytest.mark.parametrize(("outcome", "violations"), [("ok", 0), ("fail", 1)])
+def test_a_response_frees_the_attempt_of_a_concurrent_topic_deletion(outcome, violations):
+    history = PartitionHistory(observations=list(OBSERVATIONS))
+    for process in (7, 8):
+        history.add("invoke", "delete-topic", process=process, key=TOPIC, value={})
+    history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
+    history.add(outcome, "delete-topic", process=8, key=TOPIC, value={"topic_id": TOPIC_ID})
+    history.add(INFO, "delete-topic", process=7, key=TOPIC, value={})
+    history.creates(TOPIC, "second")
+    history.observe("log-opened", 1, KEY, {"topic_id": "second", "end_offset": 0, "high_watermark": 0})
+    history.commit(("RemoveTopicRecord", {"topic_id": "second"}))
+    assert history.rules().get("TopicLastsUntilDeleted", 0) == violations
