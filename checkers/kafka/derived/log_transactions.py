@@ -6,6 +6,7 @@ compare. A marker is the record that commits or aborts a producer's transaction 
 
 from dataclasses import dataclass, field
 
+from fencepost.checkers.state.partition_ledger import RemoteCopy
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories import vocabulary as ev
 
@@ -74,7 +75,7 @@ class Transaction:
     marker_offset: int = NO_OFFSET
     is_aborted: bool = False
 
-    def first_kept(self, log: ReplicaLog) -> int:
+    def first_kept(self, log: ReplicaLog | RemoteCopy) -> int:
         """Return the first of its offsets that compaction has left, or `NO_OFFSET`."""
         return next((offset for offset in self.offsets if offset not in log.absent), NO_OFFSET)
 

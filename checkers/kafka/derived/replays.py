@@ -50,8 +50,8 @@ class ResumedReplay(Generic[S]):
         """Return the summary of the offsets below `end`."""
         log = self._log
         end = max(0, min(end, log.end))
-        self._rewind(min([end, *log.cuts[self._cuts :]]))
-        # Not past the last entry: producers can still expire there.
+        # The summary stays before the last entry, and before one that a cut made the last: producers can expire there.
+        self._rewind(min([end, *(cut - 1 for cut in log.cuts[self._cuts :])]))
         settled = max(self._end, min(end, log.end - 1, log.high_watermark or 0))
         self._taken += self._feed(self._summary, log.entries[self._end : settled])
         self._end = settled

@@ -10,6 +10,10 @@ leader it then serves the records of producer 7 to read_committed consumers, and
 Compaction may remove the first records of an ended transaction, or all. The replica then knows a later first offset, or
 none. So each first offset has a lowest and a highest right value; without compaction they are equal. The same holds for
 a follower that has started over. The last stable offset is never below the log start offset.
+
+A remote segment has the index of the replica that copied it. If that replica had started over, the index lacks the
+transactions whose records all lie below its new start (ProducerAppendInfo.appendEndTxnMarker). No consumer gets those
+records from that segment.
 """
 
 from collections.abc import Sequence
@@ -21,6 +25,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
+from fencepost.checkers.state.partition_ledger import RemoteCopy
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -89,7 +94,10 @@ class StableOffsets(BaseChecker):
             each for each in replay.ended if each.is_aborted and each.marker_offset >= begin and each.offsets[0] < end
         ]
         what = f"served offsets {begin} to {end - 1} with the aborted transactions"
-        self._check_list(event, log, what, event.aborted, aborted, end)
+        remote = self.state.timeline.last(event.index, ev.RemoteRead, node=event.node, key=event.key)
+        is_remote = remote is not None and remote.index == event.index - 1
+        copy = self.state.ledger.of(event).copies.get(remote.segment) if remote and is_remote else None
+        self._check_list(event, log, what, event.aborted, aborted, end, copy)
 
     def _check_stable_offset(
         self, event: Event, log: ReplicaLog, replay: Replay, high_watermark: int, reported: int
@@ -112,17 +120,26 @@ class StableOffsets(BaseChecker):
         reported: Sequence[Sequence[int]],
         expected: list[Transaction],
         end_offset: int = NO_OFFSET,
+        copy: RemoteCopy | None = None,
     ) -> None:
-        """Compare entries of (producer id, first offset, and perhaps the marker's offset) with the transactions."""
+        """Compare entries of (producer id, first offset, and perhaps the marker's offset) with the transactions.
+
+        copy: the remote segment that was read, if any. Its index has the transactions that end in it.
+        """
+
+        def first_kept(transaction: Transaction) -> int:
+            is_in_copy = copy is not None and transaction.marker_offset < copy.offsets_shared_with(log).stop
+            return transaction.first_kept(copy if copy and is_in_copy else log)
+
         left = list(expected)
         for producer_id, first_offset, *marker in reported:
-            found = next((each for each in left if _fits(each, producer_id, first_offset, log)), None)
+            found = next((each for each in left if _fits(each, producer_id, first_offset, first_kept(each))), None)
             if found is None or marker not in ([], [found.marker_offset]):
                 break
             left.remove(found)
         else:
             # Each reported entry fits. A transaction may be left out only if none of its records is left in the range.
-            if all(each.first_kept(log) >= end_offset for each in left):
+            if all(first_kept(each) >= end_offset for each in left):
                 return
         producers = {producer_id for producer_id, *_ in reported} | {each.producer_id for each in expected}
         self._report(
@@ -138,9 +155,9 @@ class StableOffsets(BaseChecker):
         )
 
 
-def _fits(transaction: Transaction, producer_id: int, first_offset: int, log: ReplicaLog) -> bool:
+def _fits(transaction: Transaction, producer_id: int, first_offset: int, first_kept: int) -> bool:
     """Return whether a replica may know the transaction under this producer and first offset."""
-    highest = min(transaction.first_kept(log), transaction.offsets[-1])
+    highest = min(first_kept, transaction.offsets[-1])
     return producer_id == transaction.producer_id and transaction.offsets[0] <= first_offset <= highest
 
 

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from fencepost.checkers.kafka.derived.replays import Epochs, LastRecords, ResumedReplay
+from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
+from fencepost.checkers.kafka.derived.replays import Epochs, LastRecords, Producer, Producers, ResumedReplay
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 
 
@@ -36,3 +37,15 @@ def test_its_work_grows_with_the_log_and_not_with_its_square(monkeypatch):
         replay.up_to(log.end)
         log.cut(log.end - 1)
     assert log.end <= len(taken) < 2 * log.end
+
+
+def test_the_replay_sees_a_producer_expire_at_the_offset_of_a_truncation():
+    log, expired = ReplicaLog(1), {}
+    replay = ResumedReplay(log, Producers("a-0", ProducerBatches(), expired, {7: Producer(0, -1, [])}))
+    log.entries += [LogEntry(offset, 0, "a") for offset in range(3)]
+    log.high_watermark = 3
+    assert 7 in replay.up_to(3).by_id
+    log.cut(2)
+    expired[2] = [7]
+    log.entries.append(LogEntry(2, 1, "b"))
+    assert not replay.up_to(3).by_id

@@ -124,3 +124,18 @@ def test_compaction_removes_only_what_is_replaced_or_aborted(removed: list[int],
     history = written()
     history.about("log-compacted", 1, {"end_offset": max(removed, default=0) + 1, "removed": removed})
     assert broken_rules(history.header, history.events, Compactions) == ["CompactionKeepsLatest"] * is_wrong
+
+
+@pytest.mark.parametrize(("start", "is_remote", "is_wrong"), [(5, True, False), (4, True, True), (5, False, True)])
+def test_a_remote_segment_omits_only_transactions_that_its_copier_never_had(start, is_remote, is_wrong) -> None:
+    history = written()
+    history.about("log-start", 1, {"log_start_offset": start, "reason": "delete-records"}, leader_epoch=0)
+    history.about("log-reset", 2, {"leader": 1, "log_start_offset": start, "old_end_offset": 0}, leader_epoch=0)
+    fetched = {"base_offset": start, "records": [record for _, record in LOG[start:]], "role": "follower"}
+    history.about("log-append", 2, fetched, leader_epoch=0)
+    segment = {"segment": "s", "start_offset": start, "end_offset": 8}
+    history.about("segment-copying", 2, segment, leader_epoch=0)
+    if is_remote:
+        history.about("remote-read", 1, segment, leader_epoch=0)
+    history.about("stable-read", 1, READ | {"from_offset": start, "aborted": []}, leader_epoch=0)
+    assert bool(broken_rules(history.header, history.events, StableOffsets)) is is_wrong
