@@ -31,7 +31,7 @@ from fencepost.histories.partition_names import topic_of
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
 _MOST_REREADS = 2
 #: For so long after a fault, an exit may be due to a lock that a dead process still has.
-_LOCK_US = 65_000_000
+LOCK_US = 65_000_000
 
 
 class Advance(NamedTuple):
@@ -179,7 +179,7 @@ def crash_rounds(reader: ApplicationReader, group_lag: GroupLag, since_us: int, 
             end = reader.ends.after(read.instance, read.answer.index)
             if end is not None and end.is_exit:
                 ends[end] = read.answer.time_us
-    may_meet_lock = healed_us and max(ends.values(), default=0) < healed_us + _LOCK_US
+    may_meet_lock = healed_us and max(ends.values(), default=0) < healed_us + LOCK_US
     return 0 if may_meet_lock else len(ends)
 
 

@@ -101,6 +101,7 @@ class ApplicationHeader:
     reading: the partitions that it reads in a run without faults.
     closed_us: by group, when its consumers closed their last connection, if Fencepost has not started them.
     dead_letter: [service, topic] that dead-letter the unusual input in a run without faults.
+    clean_exits: those of `exits` that had the exit code 0.
     keepers: all topics, tables and files that keep the unusual input in a run without faults.
     """
 
@@ -155,6 +156,7 @@ class ApplicationHeader:
     closed_us: Mapping[str, int] | None = None
     was_stalled: bool = False
     keepers: Sequence[str] = ()
+    clean_exits: Sequence[Sequence[int]] = ()
 
     @classmethod
     def of(cls, header: Header) -> Self:

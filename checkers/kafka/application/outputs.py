@@ -6,18 +6,19 @@ the input goes. Either way, an `Account` says what became of each input, and thi
 
 from collections.abc import Sequence
 
-from fencepost.checkers.core.claims import ClaimId, ClaimKind, Count
+from fencepost.checkers.core.claims import APPLICATION, ClaimId, ClaimKind, Count
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application import coverage, rules
-from fencepost.checkers.kafka.application.effects import FoundPipeline, Severity
+from fencepost.checkers.kafka.application.delivery import deliveries, undelivered
+from fencepost.checkers.kafka.application.effects import Severity
 from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
 from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter, missing_dead_letter
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, findings_in
-from fencepost.checkers.kafka.application.pipelines.found import found_accounts
+from fencepost.checkers.kafka.application.pipelines.found import FoundSides, found_accounts
 from fencepost.checkers.kafka.application.pipelines.members import MixedGroup, mixed_groups
 from fencepost.checkers.kafka.application.pipelines.share_groups import accepts_of
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, without_id_words
@@ -27,8 +28,6 @@ from fencepost.checkers.kafka.application.rules import ALLOWANCES as ALLOWANCES
 from fencepost.checkers.kafka.application.writes import ApplicationWrites
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories.event import Event
-from fencepost.histories.text import flags
-from fencepost.histories.text.plurals import count
 
 
 class OutputCheck:
@@ -39,17 +38,30 @@ class OutputCheck:
         self._reader = checker.reader
         self._app_header = checker.reader.app_header
         self._mixed_groups: list[MixedGroup] = []
+        #: By a question of the runs without faults, the same question with what has happened to an input here.
+        self._explained: dict[str, str] = {}
+        #: The pipelines whose skipped input is a violation, or is allowed.
+        self._with_skips: list[Account] = []
 
     def run(self, progress: ApplicationProgress, end: Event) -> list[Account]:
         """Report skipped, repeated and reordered inputs, and return what became of the input of each pipeline."""
         accounts = [Account(Sides(self._reader, pipeline), progress, end) for pipeline in self._app_header.described]
-        undeclared = found_accounts(progress, end)
-        self._check_identities([*accounts, *(account for _, account in undeclared)])
+        accounts += found_accounts(progress, end)
+        self._check_identities(accounts)
         for account in accounts:
             self._check_pipeline(account)
-        accounts += self._check_effects(undeclared, progress, end)
-        self._check_dead_letter(accounts)
-        return accounts
+        self._check_effects(progress, end)
+        counted = [account for account in accounts if account.sides.missing != Severity.NOTE]
+        self._check_dead_letter(counted)
+        self._check_delivery(progress, end)
+        return counted
+
+    def _check_delivery(self, progress: ApplicationProgress, end: Event) -> None:
+        for delivery in deliveries(progress):
+            self._checker.turn_to(ClaimId(ClaimKind.RECOVERY, APPLICATION))
+            self._checker.compared(rules.SKIPPED, delivery.passed)
+            damage = undelivered(self._reader, delivery, self._with_skips, end)
+            self._checker.found(rules.SKIPPED, damage, [delivery.topic])
 
     def _check_identities(self, accounts: Sequence[Account]) -> None:
         self._checker.compared(
@@ -66,9 +78,13 @@ class OutputCheck:
         )
 
     def _check_pipeline(self, account: Account) -> None:
-        sides, pipeline, expect = account.sides, account.sides.pipeline, self._app_header.expect
-        claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, pipeline.name))
+        """Check one output, whether the user has declared it or runs without faults have shown it."""
+        sides, pipeline, expect = account.sides, account.sides.pipeline, account.sides.reader.app_header.expect
         findings, gaps = [*findings_in(account, self._mixed_groups), *order.reordered(account)], list(account.gaps)
+        if sides.missing == Severity.NOTE:  # nothing is claimed about this output
+            self._weigh(findings, account)
+            return
+        claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, pipeline.name))
         if expect == "each":
             compared = len(sides.inputs.keys() - sides.doubtful - sides.exempt)
             self._checker.notes += [note for note in sides.notes if note not in self._checker.notes]
@@ -81,8 +97,7 @@ class OutputCheck:
             ]
             compared, gaps = comparison.compared, gaps + comparison.gaps
             self._note_undecoded(pipeline.sources + pipeline.sinks if pipeline.sources and pipeline.sinks else [])
-        for finding in findings:
-            self._checker.found(*finding)
+        self._weigh(findings, account)
         if not gaps and not claim.violations and (why := sides.why_first_output_is_untested()):
             gaps.append(why)
         if self._app_header.halted_by is not None:  # only the input that it has passed is checked
@@ -91,13 +106,13 @@ class OutputCheck:
         causes = [str(group) for group in self._mixed_groups if group.explains(account)]
         for gap in gaps:
             self._checker.gap("; ".join([*causes, gap]))
-        self._checker.notes += order.keyless_notes(account)
+        self._checker.notes += [] if pipeline.place else order.keyless_notes(account)
         self._checker.compared(rules.SKIPPED if expect == "each" else rules.SAME_OUTPUT, compared)
         self._checker.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
         claim.count(Count.RECORDS, compared)
         claim.count(Count.CHALLENGES, len(self._reader.faults))
         if compared and not gaps:
-            claim.covers.append(f"{claim.title} ({count(compared, 'record')}, {flags.expect(expect)})")
+            claim.covers.append(sides.checked_words(claim.title, compared))
 
     def _note_undecoded(self, topics: list[str]) -> None:
         """Note the records whose id could not be decoded, so that their order was not checked.
@@ -113,22 +128,9 @@ class OutputCheck:
             f"{sentence}; their order was not checked" for sentence in without_id_words(self._reader, records)
         ]
 
-    def _check_effects(
-        self, undeclared: Sequence[tuple[FoundPipeline, Account]], progress: ApplicationProgress, end: Event
-    ) -> list[Account]:
-        """Check the topics, tables and files that no pipeline declares. Return the accounts of those that count."""
+    def _check_effects(self, progress: ApplicationProgress, end: Event) -> None:
+        """Report what concerns no single output of an input: failed requests, sums, and open questions."""
         effects = self._reader.effects
-        accounts = []
-        explained: dict[str, str] = {}
-        for pipeline, account in undeclared:
-            if pipeline.missing != Severity.NOTE:
-                accounts.append(account)
-                self._count_found(account)
-            for finding in (*findings_in(account, self._mixed_groups), *order.reordered(account)):
-                if not pipeline.question:
-                    self._weigh(finding, pipeline, account)
-                elif finding.rule is rules.SKIPPED:
-                    explained[pipeline.question] = as_question(finding, pipeline, account)
         self._checker.compared(rules.PARTIAL, len(effects.unsure) if effects.pipelines[1:] else 0)
         for partial in partial_requests(progress, end):
             if isinstance(partial, PipelineDamage):
@@ -150,43 +152,35 @@ class OutputCheck:
             elif severity == Severity.NOTE:
                 self._checker.notes.append(what)
             elif not self._checker.violations:
-                self._ask("; ".join(filter(None, (explained.get(what, what), advice))))
+                self._ask("; ".join(filter(None, (self._explained.get(what, what), advice))))
         if effects.unchecked and not self._app_header.has_verify:
             self._checker.turn_to(ClaimId(ClaimKind.COMPLETE_RUN)).count(
                 Count.UNCHECKED_CONSUMERS, len(effects.unchecked)
             )
-        return accounts
 
-    def _count_found(self, account: Account) -> None:
+    def _weigh(self, findings: Sequence[PipelineDamage], account: Account) -> None:
+        """Report each finding as a violation. At a place that was only discovered, it may be a question or a note."""
         sides = account.sides
-        claim = self._checker.turn_to(ClaimId(ClaimKind.PIPELINE, sides.pipeline.name))
-        compared = len(sides.inputs.keys() - sides.exempt)
-        if self._app_header.halted_by is not None:  # only the input that it has passed is checked
-            claim.waive(NOT_OBSERVED.name, len(account.having(Outcome.PENDING)) or 1)
-        else:
-            for gap in account.gaps if compared else [f"{sides.source} had no input, so {sides.sink} was not checked"]:
-                self._checker.gap(gap)
-        self._checker.compared(rules.SKIPPED, compared)
-        self._checker.compared(rules.EARLY_ACCEPT, accepts_of(account).compared)
-        claim.count(Count.RECORDS, compared)
-        claim.count(Count.CHALLENGES, len(self._reader.faults))
-        destination = sides.sink if sides.alternatives else sides.pipeline.place
-        claim.covers.append(f"{sides.source} to {destination} ({count(compared, 'record')})")
-
-    def _weigh(self, finding: PipelineDamage, pipeline: FoundPipeline, account: Account) -> None:
-        """Report a finding in an undeclared output: as a violation, as a question for the user, or as a note."""
-        rule, damage, topics, is_unexplained = finding
-        topics = [*topics, *pipeline.places]
-        is_missing = rule in (rules.SKIPPED, rules.CONSUMER_PROGRESS, rules.PRODUCER_PROGRESS)
-        severity = pipeline.missing if is_missing else pipeline.extra
-        if severity == Severity.NOTE:
-            self._checker.notes.append(
-                Note.of(NoteKind.OPTIONAL_EFFECT, pipeline.place, f"not required: {damage.what}")
-            )
-        elif severity == Severity.VIOLATION or self._app_header.allows(rule, *topics, is_unexplained=is_unexplained):
-            self._checker.found(rule, as_violation(finding, pipeline), topics, is_unexplained, self._reader.by_tokens)
-        else:
-            self._ask(as_question(finding, pipeline, account))
+        found = sides.found if isinstance(sides, FoundSides) else None
+        for finding in findings:
+            rule, damage, topics, is_unexplained = finding
+            topics = [*topics, *(found.places if found else ())]
+            is_missing = rule in (rules.SKIPPED, rules.CONSUMER_PROGRESS, rules.PRODUCER_PROGRESS)
+            severity = sides.missing if is_missing else sides.extra
+            is_allowed = self._app_header.allows(rule, *topics, is_unexplained=is_unexplained)
+            if found and found.question:
+                if rule is rules.SKIPPED:
+                    self._explained[found.question] = as_question(finding, found, account)
+            elif found and severity == Severity.NOTE:
+                self._checker.notes.append(
+                    Note.of(NoteKind.OPTIONAL_EFFECT, found.place, f"not required: {damage.what}")
+                )
+            elif found and severity == Severity.QUESTION and not is_allowed:
+                self._ask(as_question(finding, found, account))
+            else:
+                damage = as_violation(finding, found) if found else damage
+                self._checker.found(rule, damage, topics, is_unexplained, sides.reader)
+                self._with_skips += [account] if rule is rules.SKIPPED else []
 
     def _ask(self, question: str) -> None:
         """Make the verdict UNKNOWN with a question for the user.

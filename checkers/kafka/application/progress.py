@@ -11,8 +11,7 @@ So is one that starts and closes its own consumers, however long the cluster run
 
 *ConsumerProgress.* A group owes progress on the inputs of `--pipeline` and `--feed`, and on the topics that it commits.
 Its other topics, such as a changelog that it has paused, get a note. If it has committed nothing, all its topics count.
-If a fault hits its start, it must fetch its partitions within the time limit, although the feed has not begun. A
-service without a group must fetch each input partition that it reads in a run without faults.
+If a fault hits its start, it must fetch its partitions within the time limit, although the feed has not begun.
 
 *ConsumerProgress.* A crash loop is a stall before the time limit: six processes have fetched one record and exited, the
 last of them at least 65 s after any fault. With `--recover-within`, only that time counts.
@@ -35,7 +34,8 @@ from fencepost.checkers.kafka.application.identities import group_changes
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.queries import ApplicationReader
-from fencepost.checkers.kafka.application.readers import last_work_us, unread_outside_groups
+from fencepost.checkers.kafka.application.reader_progress import crash_loop, is_retrying, unfetched_stall
+from fencepost.checkers.kafka.application.readers import failed_attempts, last_work_us, unread_outside_groups
 from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
@@ -87,6 +87,8 @@ class ApplicationProgress:
     is_starting: bool = False
     #: The input partitions outside all groups whose records it still has time to fetch.
     unfetched_inputs: list[str] = field(default_factory=list)
+    #: A process that commits no offsets has failed, and the next has yet to get past its records.
+    is_retrying: bool = False
     #: The records that are still being written again and again.
     loops: list[Loop] = field(default_factory=list)
 
@@ -114,7 +116,8 @@ class ApplicationProgress:
                 "its progress"
                 for key in group_lag.beyond_end
             ]
-        if self.healed_us and (self.reader.app_header.is_service or self.reader.app_header.must_catch_up):
+        if self.reader.app_header.is_service or self.reader.app_header.must_catch_up:
+            self._check_failed_attempts()
             self._check_readers()
         for instance in range(len(self.reader.app_header.hosts)):
             self._check_producers(instance)
@@ -221,12 +224,20 @@ class ApplicationProgress:
         )
         self.stalls.append((CONSUMER_PROGRESS, damage))
 
+    def _check_failed_attempts(self) -> None:
+        for attempts in failed_attempts(self.reader, self.group_lags):
+            if self.stalls or not is_retrying(attempts, self.now_us, self.healed_us, self.limit_us):
+                continue
+            self.is_retrying = True
+            if damage := crash_loop(self.reader, attempts, self.healed_us, self.limit_us):
+                self.stalls.append((CONSUMER_PROGRESS, damage))
+
     def _check_readers(self) -> None:
         """Check the progress of the consumers that have no group.
 
         Without a group only fetches show progress. A consumer may pause them while it works off its buffer.
         """
-        if not (waiting := list(unread_outside_groups(self.reader, self.group_lags))):
+        if self.stalls or not (waiting := list(unread_outside_groups(self.reader, self.group_lags))):
             return
         record = min(waiting, key=lambda record: record.send.number)
         partitions = [str(record.send.sent.key) for record in waiting]
@@ -234,18 +245,7 @@ class ApplicationProgress:
         if self.now_us - since_us < self.limit_us:
             self.unfetched_inputs = partitions
             return
-        damage = Damage(
-            f"The application did not fetch offset {record.offset} of {record.send.sent.key} {self._waited(since_us)}",
-            Party.APPLICATION_OR_LIBRARY.blamed(
-                "it reads that partition in a run without faults",
-                "After an error, look for the partitions again, or exit",
-            ),
-            record.send.sent,
-            record.send.events,
-            records=[reference(record.send, record.place)],
-            stalled=partitions,
-        )
-        self.stalls.append((CONSUMER_PROGRESS, damage))
+        self.stalls.append((CONSUMER_PROGRESS, unfetched_stall(record, partitions, self._waited(since_us))))
 
     def _check_group(self, group_lag: GroupLag) -> None:
         """Decide whether a group's remaining lag is harmless, a stall, or too recent to tell."""

@@ -7,7 +7,12 @@ LOST = Rule(
 )
 TWICE = Rule("NoDuplicateWrite", "A retry writes no record twice.", "KIP-98", assumes=())
 ORDER = Rule("NoReorderedWrite", "A retry does not change the order of a producer's records.", "KIP-98", assumes=())
-SKIPPED = Rule("NoSkippedInput", "A pipeline passes no input without an output.", "manual", assumes=())
+SKIPPED = Rule(
+    "NoSkippedInput",
+    "A consumer passes no input that it was not sent, and a pipeline none without an output.",
+    "manual",
+    assumes=(),
+)
 REPEATED = Rule("NoRepeatedInput", "A pipeline has at most one output for each input.", "KIP-447", assumes=())
 ABORTED = Rule(
     "NoAbortedInput", "A pipeline has no output for an input whose transaction was aborted.", "KIP-98", assumes=()

@@ -27,8 +27,7 @@ def why_stalled(
     for change in group_changes(reader):
         if change.new.key == group_lag.group.name and group_lag.has_jumped:
             return change.blame
-    # With any other input, that advice could lose good records.
-    set_aside = _SET_ASIDE if reader.app_header.droppable or reader.refused_for_good() else ""
+    set_aside = _advice(reader)
     refusals = open_refusals(reader, group_lag.group.instances)
     if refusals and refusals[-1].time_us > max((step.time_us for step in group_lag.advances), default=0):
         return blame_of(refusals[-1])
@@ -36,7 +35,7 @@ def why_stalled(
         why = "it keeps sending a record that has a final error"
         return Party.APPLICATION.blamed(why, "Give such a record up, or exit with the error")
     if crash_rounds(reader, group_lag, since_us, healed_us) >= CRASH_ROUNDS:
-        return Party.APPLICATION.blamed("each new process fetched those records again, and exited", set_aside)
+        return why_crashing(reader)
     assigned = [
         event for event in group_lag.group.membership if event.f == "app-assignment" and event.time_us > since_us
     ]
@@ -69,3 +68,13 @@ def why_stalled(
         why = "it fetched that record, but did not commit it, and stopped fetching"
         return Party.APPLICATION_OR_LIBRARY.blamed(why)
     return Party.APPLICATION_OR_LIBRARY.blamed("the records were there, but were not fetched")
+
+
+def why_crashing(reader: ApplicationReader) -> Blame:
+    """Return the cause of a crash loop."""
+    return Party.APPLICATION.blamed("each new process fetched those records again, and exited", _advice(reader))
+
+
+def _advice(reader: ApplicationReader) -> str:
+    # With any other input, that advice could lose good records.
+    return _SET_ASIDE if reader.app_header.droppable or reader.refused_for_good() else ""

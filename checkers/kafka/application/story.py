@@ -177,7 +177,7 @@ class _Teller:
     def _stall(self, record_steps: Sequence[StoryStep], moves: Sequence[StoryStep]) -> StoryStep:
         group, fetches = f"group {self._damage.key}", [step for step in record_steps if step.act is Act.FETCH]
         if self._damage.key is None:
-            text = "it was still unread at the end"
+            text = "no process had got past it at the end" if fetches else "it was still unread at the end"
         elif self._input is None:
             text = f"{group} had records left at the end"
         elif self._damage.blame == ONLY_AT_THE_STOP:

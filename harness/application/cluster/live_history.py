@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.application.cluster.run_context import RunContext
@@ -22,7 +23,7 @@ class LiveHistory:
     """What the checkers would know if the application were stopped now.
 
     events: how many have been read.
-    active_us: when the application last read, wrote or got partitions; 0 if it never has.
+    active_us: when the application last wrote, or got new records or partitions; 0 if it never has.
     healed_us: the times at which the user ended all faults.
     has_all_logs: each partition with records had a leader at the last `update`.
     """
@@ -42,20 +43,24 @@ class LiveHistory:
         self._now_us = 0
         #: The partition of each batch whose records the reader has not got. They are costly, and seldom needed.
         self._unopened: dict[str, str] = {}
+        #: By instance and partition, the end of its fetches since the last fault.
+        self._fetched_to: dict[tuple[int, str], int] = {}
+        #: The instance, the group and the partitions of each assignment since then.
+        self._assigned: set[tuple[int, str, frozenset[str]]] = set()
 
     def update(self) -> None:
         """Read the new events and the current logs. Call it under the server's lock."""
         execution = self._execution
         self._now_us = execution.cluster.now_us
+        self.healed_us += [taken.time_us for taken in execution.inputs[self._inputs :] if taken.kind == Kind.END_FAULTS]
+        self._inputs = len(execution.inputs)
         for event in execution.recorder.events[self.events :]:
             self.reader.feed(event)
             if isinstance(event, AppProduce):
                 self._unopened[event.batch] = event.key
             if isinstance(event, AppProduce | AppFetch | AppAssignment) and self.reader.is_own(event):
-                self.active_us = event.time_us
+                self._note_activity(event)
         self.events = len(execution.recorder.events)
-        self.healed_us += [taken.time_us for taken in execution.inputs[self._inputs :] if taken.kind == Kind.END_FAULTS]
-        self._inputs = len(execution.inputs)
         written = [
             key for key, partition in self.reader.partitions.items() if partition.sends and not partition.is_deleted
         ]
@@ -86,6 +91,22 @@ class LiveHistory:
     def hashed(self, ids: Iterable[str]) -> set[str | None]:
         """Return the hashes that stand for these record ids in the history."""
         return set(self._spec.hashes_of_texts(ids))
+
+    def _note_activity(self, request: AppProduce | AppFetch | AppAssignment) -> None:
+        """Renew the waits, unless the request only repeats an earlier one. After a fault it may do that once."""
+        if any(end_of(fault, self.reader) >= self.active_us for fault in self.reader.faults.values()):
+            self._fetched_to.clear()
+            self._assigned.clear()
+        if isinstance(request, AppFetch):
+            _, _, end_offset = request.batches[-1]
+            if end_offset <= self._fetched_to.get((request.instance, request.key), 0):
+                return
+            self._fetched_to[request.instance, request.key] = end_offset
+        elif isinstance(request, AppAssignment):
+            if (assignment := (request.instance, request.key, frozenset(request.partitions))) in self._assigned:
+                return
+            self._assigned.add(assignment)
+        self.active_us = request.time_us
 
     def _open_batches(self) -> None:
         """Decode the new batches, and pass their hashes to the reader. A batch never changes, so this needs no lock."""

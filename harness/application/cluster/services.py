@@ -381,7 +381,7 @@ class RunningServices:
             if time.monotonic() > self._plan.cut_off_s:
                 self._cut_off()
                 return False
-            self._progress.note_exits([end for _, supervisor in self._started for end in supervisor.exits])
+            self._progress.note_exits([supervisor for _, supervisor in self._started])
             if self._plan.removes_dead_members:
                 self._dead_members.remove(self._active())
             status = self._progress.status()

@@ -22,6 +22,7 @@ from fencepost.harness.application.cluster.live_history import LiveHistory
 from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.deployment.run_records import FeedRecord
+from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.text.durations import duration, rough_duration
 from fencepost.histories.text.plurals import count
@@ -99,11 +100,13 @@ class ProgressWatch:
         self._asked_us = 0
         self._has_stored_all = False
 
-    def note_exits(self, exits: Sequence[tuple[int, int]]) -> None:
-        """Note all exits of the application's processes so far, as (instance, length of the history)."""
+    def note_exits(self, supervisors: Sequence[Supervisor]) -> None:
+        """Note all exits of the application's processes so far."""
         reader = self._history.reader
+        exits = [end for supervisor in supervisors for end in supervisor.exits]
         if len(exits) != len(reader.app_header.exits):
-            reader.app_header = replace(reader.app_header, exits=exits)
+            clean_exits = [end for supervisor in supervisors for end in supervisor.clean_exits]
+            reader.app_header = replace(reader.app_header, exits=exits, clean_exits=clean_exits)
 
     def note_fed(self, fed: FeedRecord) -> None:
         """Expect an output for each HTTP request of the test input that the application has accepted."""
@@ -120,7 +123,7 @@ class ProgressWatch:
 
     @property
     def active_us(self) -> int:
-        """When the application last read, wrote or got partitions, as of the last poll."""
+        """When the application last wrote, or got new records or partitions, as of the last poll."""
         return self._history.active_us
 
     def has_unsent_rows(self) -> bool:
@@ -275,6 +278,8 @@ class ProgressWatch:
             yield Wait(State.BEHIND, words=f"group {group_lag.group.name} has {left} left; it may pause for {limit}")
         if group is None and progress.unfetched_inputs:
             yield Wait(State.BEHIND, words=f"{progress.unfetched_inputs[0]} is not being read; that may take {limit}")
+        if group is None and progress.is_retrying:
+            yield Wait(State.BEHIND, words="a process has failed, and the next must get past its records")
         if group is not None and not group_lags:
             yield Wait(State.JOINING, words=f"waiting for group {group} to join or to commit")
         if progress.is_writing:

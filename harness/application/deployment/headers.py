@@ -106,6 +106,7 @@ def _final_application_header(
         has_failed=bool(run_record.failures),
         environment_gap=run_record.environment_gap,
         exits=[list(ended) for record in run_record.processes.supervisors for ended in record.exits],
+        clean_exits=[list(ended) for record in run_record.processes.supervisors for ended in record.clean_exits],
         droppable=run_record.found_ids.droppable or contents.hashes(droppable),
         found_ids=run_record.found_ids.by_batch or None,
         effects=observed.found(effects, contents).to_data() if observed and effects else None,

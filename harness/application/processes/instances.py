@@ -91,7 +91,7 @@ class Supervisor(ABC):
     failures: how they failed, a line each.
     variables: further ones for the environment.
     exits: the instance of each process that has failed by itself, and the length of the history then.
-    errors: those of them with an exit code other than 0.
+    errors, clean_exits: those of them with an exit code other than 0, and the others.
     ends: the instance of each process that has ended in any way, and the time of the cluster then.
     uncaught: the exceptions that have ended a thread or a task of the present processes, before `close`.
     complaints: the errors that the processes have printed, before `close`.
@@ -104,6 +104,7 @@ class Supervisor(ABC):
         self.failures: list[str] = []
         self.exits: list[tuple[int, int]] = []
         self.errors: list[tuple[int, int]] = []
+        self.clean_exits: list[tuple[int, int]] = []
         self.ends: list[tuple[int, int]] = []
         self.uncaught = Uncaught()
         self.complaints = Complaints()
@@ -198,6 +199,7 @@ class Supervisor(ABC):
             started=tuple(self.started),
             restarts=self.restarts,
             exits=tuple(self.exits),
+            clean_exits=tuple(self.clean_exits),
             signalled=tuple(self.signalled()),
             logged=tuple(self.complaints.logged),
             call_sites=tuple(self._call_sites),
@@ -323,13 +325,17 @@ class Supervisor(ABC):
         has_failed = code != 0 or self._command.must_stay_up
         if has_failed:
             instance.failures += 1
-            self.exits.append((instance.number, len(self._server.execution.recorder.events)))
-            self.errors += self.exits[-1:] if code else []
+            self._note_exit(instance, code)
             delay_us = self._command.backoff_us * min(instance.failures, _BACKOFF_STEPS) // _BACKOFF_STEPS
             instance.due_us = self._server.execution.cluster.now_us + delay_us
         instance.is_done = not has_failed or instance.failures > self._command.restarts
         if has_failed and instance.is_done:
             self.failures.append(self._failure(instance, code))
+
+    def _note_exit(self, instance: Instance, code: int) -> None:
+        end = instance.number, len(self._server.execution.recorder.events)
+        (self.errors if code else self.clean_exits).append(end)
+        self.exits.append(end)
 
     def _failure(self, instance: Instance, code: int) -> str:
         how = f"exited with code {code}" if code >= 0 else f"was ended by signal {-code}"

@@ -18,6 +18,7 @@ class SupervisorRecord:
     started: the instances that have had a process.
     restarts: how often an instance was started again.
     exits: the instance of each process that has failed by itself, and the length of the history then.
+    clean_exits: those of them with the exit code 0.
     signalled: for each kill, stop or pause, whether it has reached the Kafka client.
     logged: the errors that they have printed.
     waits: where the stalled instances waited, a line for each place.
@@ -28,6 +29,7 @@ class SupervisorRecord:
     started: tuple[int, ...]
     restarts: int
     exits: tuple[tuple[int, int], ...]
+    clean_exits: tuple[tuple[int, int], ...]
     signalled: tuple[Signalled, ...]
     logged: tuple[Logged, ...]
     call_sites: tuple[CallSite, ...]

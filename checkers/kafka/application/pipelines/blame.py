@@ -184,7 +184,7 @@ def skipped(
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
     records = [skipped_record for _, skipped_record in inputs if skipped_record is not None]
-    return _never_read(reader, record) or _after_delivery(reader, records, worked_to)
+    return never_read(reader, record) or _after_delivery(reader, records, worked_to)
 
 
 def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -> Read | None:
@@ -200,7 +200,7 @@ def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -
     return None
 
 
-def _never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[int, ...]] | None:
+def never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[int, ...]] | None:
     """Explain why the consumers have passed a record without reading it. Return None if they did read it."""
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"

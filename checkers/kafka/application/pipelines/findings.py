@@ -139,7 +139,7 @@ def damage_to(
             entry.name if entry.record is None else reference(entry.record.send, entry.record.place)
             for entry in entries[:NAMED_RECORDS]
         ],
-        details=NO_DETAILS if record is None else _about_input(record),
+        details=NO_DETAILS if record is None else about_input(record),
     )
 
 
@@ -148,7 +148,8 @@ def _subject(account: Account, service: str = "") -> str:
     return f"The pipeline{service} to {sides.sink}" if sides.sink != IDS else f"According to {IDS}, the pipeline"
 
 
-def _about_input(record: Stored) -> Details:
+def about_input(record: Stored) -> Details:
+    """Return the details with which a finding points to an input record."""
     partition = str(record.send.sent.key)
     return Details(keys=(partition,), input=(partition, record.offset))
 
@@ -210,5 +211,5 @@ def _processed_aborted(account: Account) -> Damage:
         account.end,
         first.send.events,
         records=[reference(record.send, record.place) for record in sides.aborted[:NAMED_RECORDS]],
-        details=_about_input(first),
+        details=about_input(first),
     )

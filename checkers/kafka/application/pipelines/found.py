@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from fencepost.checkers.kafka.application.effects import FoundPipeline
+from fencepost.checkers.kafka.application.effects import FoundPipeline, Severity
 from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in
@@ -10,6 +10,7 @@ from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import reference
 from fencepost.histories.event import Event
+from fencepost.histories.text.plurals import count
 
 
 class FoundSides(Sides):
@@ -37,6 +38,7 @@ class FoundSides(Sides):
     def _read(self) -> None:
         reader = self.reader
         self.most = self.found.most
+        self.missing, self.extra = Severity(self.found.missing), Severity(self.found.extra)
         self.keeps_last = self.found.keeps_last
         self.after_stop = set(self.found.after_stop)
         if self.found.routes:
@@ -66,15 +68,24 @@ class FoundSides(Sides):
     def place_of(self, name: str) -> str:
         return self._aside.get(name) or self.found.routes.get(name, self.sink).removeprefix("topic:")
 
+    def checked_words(self, title: str, records: int) -> str:
+        destination = self.sink if self.alternatives else self.pipeline.place
+        return f"{self.source} to {destination} ({count(records, 'record')})"
+
+    def why_first_output_is_untested(self) -> str | None:
+        return (
+            None if self.inputs.keys() - self.exempt else f"{self.source} had no input, so {self.sink} was not checked"
+        )
+
     def mismatch(self, missing: list[str]) -> str | None:
         return None  # the runs without faults have shown that this is the right place
 
 
-def found_accounts(progress: ApplicationProgress, end: Event) -> list[tuple[FoundPipeline, Account]]:
-    """Return each undeclared output with what became of its inputs, unless a declared pipeline covers it."""
+def found_accounts(progress: ApplicationProgress, end: Event) -> list[Account]:
+    """Return what became of the inputs of each undeclared output, unless a declared pipeline covers it."""
     reader = progress.reader
     return [
-        (found_pipeline, Account(FoundSides(reader, found_pipeline), progress, end))
+        Account(FoundSides(reader, found_pipeline), progress, end)
         for found_pipeline in reader.effects.pipelines
         if not any(
             found_pipeline.topic in declared.outputs and found_pipeline.source in (declared.sources or [""])

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
+from fencepost.checkers.kafka.application.effects import Severity
 from fencepost.checkers.kafka.application.header import Pipeline
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.traffic import Stored
@@ -76,6 +77,7 @@ class Sides:
     keeps_last: the output has only the last input of each key.
     alternatives: the outputs among which the service chooses at random.
     most: how many outputs an input may have.
+    missing, extra: what too few outputs mean for the verdict, and what any other finding means.
     doubtful: the ids for which it is unclear which output belongs to which input, as when two inputs share an id.
     unmatched: the number of outputs that match no input. Each could belong to an input that appears to be skipped.
     gaps: why the ids cannot be relied on.
@@ -100,6 +102,7 @@ class Sides:
         self.optional: set[str] = set()
         self.after_stop: set[str] = set()
         self.most = 1
+        self.missing = self.extra = Severity.VIOLATION
         self.keeps_last = False
         self.alternatives: list[str] = []
         self.unmatched = 0
@@ -144,6 +147,10 @@ class Sides:
     def place_of(self, name: str) -> str:
         """Return the topic of the last output with this id."""
         return stored_topic(self.outputs[name][-1])
+
+    def checked_words(self, title: str, records: int) -> str:
+        """Return the phrase for the result's line `checked`. `title` is that of the pipeline's claim."""
+        return f"{title} ({count(records, 'record')}, {flags.expect(self.reader.app_header.expect)})"
 
     def id_of(self, record: Stored) -> str | None:
         return self.reader.contents[record.send].ids[record.place]

@@ -1,0 +1,137 @@
+"""Checks that each consumer group of a fed topic was sent the records that it has committed past.
+
+*NoSkippedInput.* Example: a consumer starts at `latest`, and is killed before its first commit. Its next process
+begins at the new end of the log, and commits there. The requests alone show that loss, so this holds for every group
+that reads a fed topic, whether or not its output is known. Aborted records do not count, nor those that were deleted
+before the commit, nor those that the setup has committed past.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from fencepost.checkers.core.outcomes import Outcome
+from fencepost.checkers.kafka.application import expiry
+from fencepost.checkers.kafka.application.identities import change_of_group
+from fencepost.checkers.kafka.application.pipelines import blame
+from fencepost.checkers.kafka.application.pipelines.account import Account
+from fencepost.checkers.kafka.application.pipelines.findings import about_input
+from fencepost.checkers.kafka.application.pipelines.sides import stored_in
+from fencepost.checkers.kafka.application.progress import ApplicationProgress
+from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.requests import Group
+from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party, reference
+from fencepost.checkers.kafka.guarantees.traffic import Partition, Stored
+from fencepost.histories.event import Event
+from fencepost.histories.text.plurals import count
+from fencepost.histories.vocabulary import AppFetch
+
+
+class GroupDelivery(NamedTuple):
+    """What one consumer group was sent of one fed topic.
+
+    passed: the number of records that it has committed past.
+    unsent: those of them that no member was sent.
+    """
+
+    group: Group
+    topic: str
+    passed: int
+    unsent: Sequence[Stored]
+
+
+def deliveries(progress: ApplicationProgress) -> Iterator[GroupDelivery]:
+    """Yield an account for each fed topic and each group that has committed past one of its records."""
+    reader = progress.reader
+    for topic in reader.app_header.fed:
+        records = list(stored_in(reader, [topic]))
+        for group in reader.groups.values():
+            passed, unsent = 0, []
+            for partition in reader.of_topics([topic]):
+                # The broker moves the offset of a share group, which has rules of its own.
+                if group.name not in partition.commits or group.name in reader.shared.get(partition.key, {}):
+                    continue
+                sent, sends = _sent_offsets(progress, group, partition), set(partition.sends)
+                offsets = _passed_offsets(reader, group, partition)
+                own = [record for record in records if record.send in sends and record.offset in offsets]
+                passed += len(own)
+                unsent += [
+                    record
+                    for record in own
+                    if record.offset not in sent and not _was_deleted_first(reader, group, partition, record.offset)
+                ]
+            if passed:
+                yield GroupDelivery(group, topic, passed, unsent)
+
+
+def undelivered(
+    reader: ApplicationReader, delivery: GroupDelivery, reported: Sequence[Account], end: Event
+) -> Damage | None:
+    """Return a finding about the records that a group was never sent, or None.
+
+    reported: the pipelines whose skipped input has its own finding, which says more.
+    """
+    known = {
+        entry.record
+        for account in reported
+        for entry in account.entries
+        if entry.outcome is Outcome.SKIPPED or (entry.outcome is Outcome.DROPPED and entry.is_unexplained)
+    }
+    if known.issuperset(delivery.unsent):
+        return None
+    group, first = delivery.group, delivery.unsent[0]
+    why, events = blame.never_read(reader, first) or (Party.APPLICATION.blamed("only other consumers fetched it"), ())
+    if change := change_of_group(reader, delivery.topic, group.instances):
+        why, events = change.blame, (change.new.index,)
+    return Damage(
+        f"Group {group.name}{reader.app_header.of_services(group.instances)} committed past "
+        f"{count(len(delivery.unsent), 'record')} of {delivery.topic} that no member was sent, "
+        f"the first at offset {first.offset} of {first.send.sent.key}",
+        why,
+        end,
+        (*first.send.events, *events),
+        records=[reference(record.send, record.place) for record in delivery.unsent[:NAMED_RECORDS]],
+        details=about_input(first),
+    )
+
+
+def _passed_offsets(reader: ApplicationReader, group: Group, partition: Partition) -> range:
+    commits = partition.commits[group.name]
+    of_setup = [commit.offset for commit in commits if commit.event.index < reader.app_header.first_event]
+    return range(of_setup[-1] if of_setup else 0, commits[-1].offset)
+
+
+def _sent_offsets(progress: ApplicationProgress, group: Group, partition: Partition) -> set[int]:
+    """Return the offsets that were sent to a group's members.
+
+    A fetch names no group. So each fetch of a member's instance counts, unless its client id is another group's.
+    """
+    reader = progress.reader
+    own = [*group.membership, *(commit for commit in reader.commit_attempts if commit.key == group.name)]
+    instances = {request.instance for request in own}
+    foreign = {
+        (request.instance, request.client_id)
+        for other in reader.groups.values()
+        if other.name not in progress.replaced and group.membership
+        for request in other.membership
+    } - {(request.instance, request.client_id) for request in own}
+    return {
+        offset
+        for read in partition.reads
+        if isinstance(read.answer, AppFetch)
+        and read.instance in instances
+        and (read.instance, read.answer.client_id) not in foreign
+        for offset in read.offsets
+    }
+
+
+def _was_deleted_first(reader: ApplicationReader, group: Group, partition: Partition, offset: int) -> bool:
+    """Whether a record had left the log when the group committed past it."""
+    assert partition.log is not None
+    commit = next(commit for commit in partition.commits[group.name] if commit.offset > offset)
+    deletions: list[Event] = [
+        fault.event for fault in reader.faults.values() if offset < fault.event.log_starts.get(partition.key, 0)
+    ]
+    deletions += filter(None, [expiry.deletion_of(partition, offset)])
+    if deletions:
+        return any(deletion.index < commit.event.index for deletion in deletions)
+    return offset < partition.log.expired_below  # the history does not say when it was deleted

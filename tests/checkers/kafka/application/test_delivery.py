@@ -1,0 +1,85 @@
+"""Delivery and progress of consumers whose output is not known."""
+
+import pytest
+from application_history import SECOND_US, Run
+
+FED = {"fed": ["in"], "pipelines": [], "is_service": True, "was_stopped": True}
+
+
+def fed(state: str = "committed") -> Run:
+    return (
+        Run()
+        .produce("ab", state=state, to="in-0", transactional=state == "aborted")
+        .produce("cd", to="in-0")
+        .end_setup()
+    )
+
+
+@pytest.mark.parametrize(
+    ("start", "facts", "skips"),
+    [
+        (0, {}, 0),
+        (1, {}, 1),
+        (2, {"allow": ["skips:in"]}, 0),
+        (2, {"allow": ["skips:other"]}, 1),
+        (2, {"log": {"log_start_offset": 2}}, 0),
+        (2, {"log": {"log_start_offset": 1}}, 1),
+        (2, {"fed": []}, 0),
+    ],
+)
+def test_a_group_must_be_sent_each_fed_record_that_it_commits_past(start: int, facts: dict, skips: int) -> None:
+    result = fed().join().fetch(start).commit(4).check(**FED | facts)
+    assert (result.verdict, result.counts.get("NoSkippedInput", 0)) == ("invalid" if skips else "valid", skips)
+
+
+def test_delivery_does_not_cover_aborted_records_or_the_commits_of_the_setup() -> None:
+    assert fed("aborted").join().fetch(2).commit(4).check(**FED).verdict == "valid"
+    assert fed().commit(2).end_setup().join().fetch(2).commit(4).check(**FED).verdict == "valid"
+
+
+@pytest.mark.parametrize("other", [{"instance": 1}, {"client_id": "audit"}])
+def test_a_delivery_to_another_group_does_not_count(other: dict) -> None:
+    run = fed().ask("app-assignment", "audit", partitions=["in-0"], **other)
+    run.ask("app-fetch", "in-0", offset=0, read_committed=False, batches=[["b0", 0, 4]], **other)
+    [violation] = run.join().fetch(2).commit(4).check(**FED, hosts=[1001, 1002]).violations
+    assert "Group g committed past 2 records of in that no member was sent" in violation.message
+
+
+def test_a_pipeline_reports_an_undelivered_record_once() -> None:
+    [violation] = fed().join().fetch(2).produce("cd").commit(4).check(fed=["in"]).violations
+    assert "The pipeline" in violation.message
+
+
+def exiting(starts: list[int], pause_s: float = 1) -> tuple[Run, list[list[int]]]:
+    """Return a run with a process for each of these first offsets, and their exits."""
+    run, exits = fed(), []
+    for start in starts:
+        exits.append([0, len(run.wait(pause_s).fetch(start).recorder.events)])
+    return run, exits
+
+
+@pytest.mark.parametrize(
+    ("starts", "facts", "is_stalled"),
+    [
+        ([0] * 6, {}, True),
+        ([0] * 5, {}, False),
+        ([0, 0, 1, 1, 2, 2, 3, 3], {}, False),
+        ([0] * 6, {"recover_within_us": 5 * SECOND_US}, False),
+        ([0] * 7, {"recover_within_us": 5 * SECOND_US}, True),
+    ],
+)
+def test_a_crash_loop_without_a_group_is_a_stall(starts: list[int], facts: dict, is_stalled: bool) -> None:
+    run, exits = exiting(starts)
+    assert ("ConsumerProgress" in run.check(**FED | facts, exits=exits).counts) == is_stalled
+
+
+def test_idle_exits_and_rare_crashes_without_a_group_are_no_stall() -> None:
+    run, exits = exiting([0] * 6)
+    assert not run.check(**FED, exits=exits, clean_exits=exits).violations
+    run, exits = exiting([0] * 6, pause_s=60)
+    assert not run.check(**FED, exits=exits).violations
+
+
+def test_a_repeated_fetch_does_not_renew_the_wait_for_an_unread_partition() -> None:
+    run = fed().produce("e", to="in-1").end_setup().fetch().wait(8).fetch().wait(8)
+    assert "ConsumerProgress" in run.check(**FED, reading=["in-0", "in-1"]).counts
