@@ -54,6 +54,14 @@ class ClaimKind(StrEnum):
         return self.value.replace("-", " ")
 
 
+#: The four invariants, which every simulated run reports. "No lost committed record or offset" has two claims.
+INVARIANTS = (
+    ClaimKind.SINGLE_CONTROLLER,
+    ClaimKind.EPOCH_FENCING,
+    ClaimKind.COMMITTED_OFFSETS,
+    ClaimKind.ACKNOWLEDGED_RECORDS,
+    ClaimKind.METADATA_CONSISTENCY,
+)
 #: The subject of the claims about the user's program, where the cluster has a claim of the same kind.
 APPLICATION = "application"
 

@@ -2,7 +2,7 @@
 
 The header stores them. So a claim stays open even if the field that calls for its checker is lost later.
 
-A workload with `produce` claims that acknowledged records survive, each pipeline claims that it is complete, and each
+A simulated run claims that the four invariants hold, each pipeline claims that it is complete, and each
 requested fault claims that it was injected. A claim that no checker settles makes the verdict UNKNOWN.
 """
 
@@ -22,12 +22,6 @@ _OF_EVERY_SIMULATION = (
     ClaimKind.REPLICATED_LOGS,
     ClaimKind.RECOVERY,
 )
-#: The claims of a simulated workload, each with the operations that call for it.
-_OF_OPERATIONS = {
-    ClaimKind.COMMITTED_OFFSETS: ("commit-offsets", "final-offsets"),
-    ClaimKind.ACKNOWLEDGED_RECORDS: ("produce", "txn"),
-    ClaimKind.CONSUMER_GROUPS: ("subscribe",),
-}
 
 
 def with_claims(header: Header) -> Header:
@@ -73,7 +67,10 @@ def _of_cluster(header: Header) -> list[ClaimKind]:
             kinds.append(ClaimKind.EPOCH_FENCING)
     else:
         kinds = list(_OF_EVERY_SIMULATION)
-        kinds += [kind for kind, names in _OF_OPERATIONS.items() if any(name in header.operations for name in names)]
+        if header.application is None:
+            kinds += [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS]
+        if "subscribe" in header.operations:
+            kinds.append(ClaimKind.CONSUMER_GROUPS)
     if header.has_transactions:
         kinds.append(ClaimKind.TRANSACTIONS)
     if header.has_share_groups:

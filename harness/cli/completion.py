@@ -85,7 +85,7 @@ def run_directories(context: click.Context) -> Iterable[str]:
 
 def broken_rules(context: click.Context) -> Iterable[str]:
     """Return the rules that the chosen run violated."""
-    from fencepost.harness.results.runs.replay import stored_results
+    from fencepost.harness.results.runs.loading import stored_results
     from fencepost.harness.results.runs.store import latest_run
     from fencepost.harness.results.violations.reported import violations_in
 

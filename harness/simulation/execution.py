@@ -166,6 +166,15 @@ class Execution:
         self.injector.add(faults)
         scheduler.backdate(since, self._last_fault_sequence)
 
+    def leave_out(self, index: int) -> bool:
+        """Cancel a fault, or end it now, so that the verdict no longer demands it. Return False if it is over."""
+        if not self.injector.leave_out(index):
+            return False
+        if index not in self.injector.fired:
+            self.header.scheduled_faults -= 1
+            self.header.requested_faults = [other for other in self.header.requested_faults if other != index]
+        return True
+
     def run_until(self, time_us: int) -> None:
         """Advance the run to `time_us`, or to its end if that is earlier. Raises PluginError."""
         with self._running_plugins():

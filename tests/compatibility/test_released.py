@@ -16,7 +16,8 @@ from locations import FORMAT_1, ROOT
 from real_sandbox import why_not
 from skipped_waits import needs_skipping
 
-from fencepost.harness.results.runs.replay import stored_results, stored_spec
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.search import soak as soaks
 from fencepost.histories.history import read_history
 from fencepost.histories.store import read_json

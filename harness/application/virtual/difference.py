@@ -17,8 +17,9 @@ from typing import TypeVar
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine, read_lines
-from fencepost.harness.results.runs.replay import first_difference, stored_results
+from fencepost.harness.results.runs.replay import first_difference
 from fencepost.harness.wire.recording import Input, Kind, read_recording
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history

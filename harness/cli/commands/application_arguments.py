@@ -139,7 +139,7 @@ def _from_their_start(given: "GivenSchedule") -> list[Fault]:
 
     A stored run of an application counts their times from the start of its cluster.
     """
-    from fencepost.harness.results.runs.replay import stored_results
+    from fencepost.harness.results.runs.loading import stored_results
     from fencepost.harness.simulation.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS
 

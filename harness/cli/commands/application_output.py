@@ -28,7 +28,7 @@ from fencepost.harness.application.shrinking.reduction import Attempt, reduce_fa
 from fencepost.harness.cli.commands import ending
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
 from fencepost.harness.cli.commands.retest import Retest, narrowed_command
-from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank

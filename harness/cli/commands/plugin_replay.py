@@ -10,7 +10,8 @@ from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.runs.explanation import explain
-from fencepost.harness.results.runs.replay import CHANGED, replay, stored_results, stored_spec
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report

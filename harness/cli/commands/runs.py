@@ -247,7 +247,8 @@ def report(options: ReportOptions) -> int:
         run_dir = chosen_run(options.run_dir, options.store)
         with ProgressDisplay() as watch:
             watch.begin(f"writing the report of {run_dir}")
-            path = write_report(stored_run(run_dir), options.output)
+            path = write_report(stored := stored_run(run_dir), options.output)
+        shared.remark(*stored.notes)
         say(f"report   {shlex.quote(str(path))}")
     # --output names one file, and the run has the first claim to it.
     if summary is not None and not (shows_run and options.output):

@@ -31,6 +31,7 @@ from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
 from fencepost.harness.cli.options import remark
 from fencepost.harness.results.runs import replay as replays
+from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal import output, replay_output
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
@@ -73,7 +74,7 @@ def shrink_application(
     run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
 ) -> int:
     """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
-    broken = [violation.rule for violation in violations_in(replays.stored_results(run_dir))]
+    broken = [violation.rule for violation in violations_in(stored_results(run_dir))]
     if not broken or rule not in (None, *broken):
         raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
     if isinstance(command := _permitted(run_dir, may_run), str):
@@ -207,7 +208,7 @@ def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) 
 
 def _violation_us(run_dir: Path) -> int:
     """Return when the first violation began."""
-    violations = violations_in(replays.stored_results(run_dir))
+    violations = violations_in(stored_results(run_dir))
     if not violations:
         raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
     return began_us(violations[0], read_history(run_file(run_dir, HISTORY)).events)

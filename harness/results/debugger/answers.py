@@ -21,7 +21,8 @@ from fencepost.harness.results.terminal.replay_output import plain
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_explanation
 from fencepost.harness.results.violations.explanation import Step
-from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.results.violations.order import rules
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.cluster_state import ClusterState
@@ -134,16 +135,18 @@ class Answers:
     def outcome(self, what: str, time_us: int, outcome: WhatIfResult) -> None:
         """Print the result of `what-if`."""
         self._printer.line((f"from {seconds(time_us)} on, {what}", "bold"))
-        unchecked = "UNKNOWN  recorded requests cannot react, so only the cluster was checked"
-        if_clean = {"original": "VALID", "changed": unchecked if self._run.has_application else "VALID"}
-        for label, violations in (("original", outcome.was), ("changed", outcome.now)):
-            rules = ", ".join(dict.fromkeys(rule for rule, _, _ in violations))
-            self._printer.line(f"  {label:<9} " + (f"INVALID  {rules}" if violations else if_clean[label]), hang=12)
-        old_rules = {rule for rule, _, _ in outcome.was}
-        for rule, violated_us, message in outcome.now:
-            if rule not in old_rules:
-                self._printer.line(f"  new       {rule} at {seconds(violated_us)}: {message}", hang=12)
-                break
+        changed, violations = outcome.changed, violations_of(outcome.changed.results)
+        old_rules = rules(self._run.reported)
+        for label, verdict, reasons in (
+            ("original", self._run.verdict, old_rules),
+            ("changed", changed.verdict, rules(violations) or [gap.message for gap in changed.gaps[:1]]),
+        ):
+            self._printer.line(f"  {label:<9} {verdict.upper()}  {', '.join(reasons)}".rstrip(), hang=12)
+        if violations and violations[0].time_us <= time_us:
+            early = f"{violations[0].rule} was broken at {seconds(violations[0].time_us)}"
+            self._printer.line(f"  note      {early}; go back before that to see whether the change helps", hang=12)
+        if new := next((violation for violation in violations if violation.rule not in old_rules), None):
+            self._printer.line(f"  new       {new.rule} at {seconds(new.time_us)}: {new.message}", hang=12)
         if outcome.first == (None, None):
             self._printer.line("  nothing else differs")
             return

@@ -13,9 +13,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.verdict import UNKNOWN, Verdict, verdict_word
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
+from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.replay import (
     SAME,
@@ -24,7 +25,6 @@ from fencepost.harness.results.runs.replay import (
     model_of,
     stop_as_stored,
     stored_execution,
-    stored_results,
     stored_spec,
 )
 from fencepost.harness.results.runs.state_difference import add_state_differences
@@ -37,8 +37,6 @@ from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, ot
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
-from fencepost.histories.history import read_history
-from fencepost.histories.store import HISTORY, run_file
 from fencepost.histories.text.durations import read_duration
 
 #: The interval of virtual time at which a checkpoint is considered.
@@ -59,15 +57,15 @@ class StoredRun:
 
     def __init__(self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = ()) -> None:
         watch.begin(f"reading {run_directory}")
-        results = stored_results(run_directory)
+        loaded = load_run(run_directory)
+        results, history = loaded.results, loaded.history
         self.run_directory = run_directory
         self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins)
-        history = read_history(run_file(run_directory, HISTORY))
         self.notes: list[str] = [*history.notes, *other_code(plugins_in(results), plugins)]
         crash = results.get("crash")
         if isinstance(crash, dict):
             self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
-        self.verdict: Verdict = verdict_word(results.get("verdict", UNKNOWN))
+        self.verdict: Verdict = loaded.verdict
         self.reported = violations_in(results)
         self.violations = [violation.to_data() for violation in self.reported]
         self.has_application = "application" in results

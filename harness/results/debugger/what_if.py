@@ -9,11 +9,15 @@ its end, and checks the new history. The stored run stays as it is.
 
 from collections.abc import Sequence
 from dataclasses import fields, replace
+from functools import partial
 from itertools import zip_longest
 from typing import NamedTuple
 
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.results.runs.result import check_events
+from fencepost.harness.results.runs.result import RunResult, check_events, finish
+from fencepost.harness.results.runs.run import drive
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import config_of
@@ -28,22 +32,21 @@ from fencepost.model.configuration.known import modelled_fields
 class WhatIfResult(NamedTuple):
     """The original run compared with the changed one.
 
-    was, now: the violations after the change in each run, as (rule, time_us, message).
+    changed: the result of the changed run, which includes what happened before the change.
     first: the first events that differ, (original, changed). An element is None if that history has ended; both are
     None if nothing differs.
     """
 
-    was: list[tuple[str, int, str]]
-    now: list[tuple[str, int, str]]
+    changed: RunResult
     first: tuple[Event | None, Event | None]
 
 
 def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListener) -> WhatIfResult:
     """Continue without the fault at this index of the schedule. Raises InputError if the fault has already ended."""
     copy = _copy(run, time_us)
-    if not copy.injector.leave_out(index):
+    if not copy.leave_out(index):
         raise InputError(f"fault {index} has already ended; go back to a time before its end")
-    return _run_to_end(run, time_us, copy, copy.header, watch)
+    return _run_to_end(run, copy, watch)
 
 
 def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> WhatIfResult:
@@ -59,7 +62,8 @@ def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Pro
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
         for field in fields(old):
             object.__setattr__(old, field.name, getattr(new, field.name))
-    return _run_to_end(run, time_us, copy, copy.header.updated(Header(properties=config.properties)), watch)
+    copy.header.properties = config.properties
+    return _run_to_end(run, copy, watch)
 
 
 def _copy(run: StoredRun, time_us: int) -> Execution:
@@ -69,25 +73,16 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
     return copy
 
 
-def _run_to_end(run: StoredRun, time_us: int, copy: Execution, header: Header, watch: ProgressListener) -> WhatIfResult:
-    copy.with_progress(watch).run_to_end()
-    events = copy.recorder.events
-    violations = [
-        violation
-        for result in check_events(header, events, watch, run.spec.user_rules)
-        for violation in result.violations
-    ]
-    was = [
-        (violation.rule, violation.time_us, violation.message)
-        for violation in run.reported
-        if violation.time_us > time_us
-    ]
-    now = [
-        (violation.rule, violation.time_us, violation.message)
-        for violation in violations
-        if violation.time_us > time_us
-    ]
-    return WhatIfResult(was, sorted(now, key=lambda violation: violation[1]), _first_difference(run.events, events))
+def _run_to_end(run: StoredRun, copy: Execution, watch: ProgressListener) -> WhatIfResult:
+    crash, events = drive(copy.with_progress(watch)), copy.recorder.events
+    gaps = [] if crash is None else [crash.gap]
+    if run.has_application:
+        gaps.append(Gap(GapKind.NOT_CHECKED, "recorded requests cannot react, so only the cluster was checked"))
+    # A restored checkpoint does not count the calls of a plugin's changes.
+    header = with_claims(copy.header.updated(Header(calls_of_changes=run.header.calls_of_changes)))
+    results = check_events(header, events, watch, run.spec.user_rules)
+    changed = finish(partial(RunResult, copy.spec), header, events, gaps, results=results)
+    return WhatIfResult(changed, _first_difference(run.events, events))
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:

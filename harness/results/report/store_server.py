@@ -8,23 +8,25 @@ import json
 import socket
 from collections.abc import Mapping
 from datetime import datetime
+from functools import lru_cache
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.report.campaign.files import stored_campaign_page
 from fencepost.harness.results.report.campaign.summary import SUMMARIES
 from fencepost.harness.results.report.page import page
 from fencepost.harness.results.report.writing import report_page, stored_run
+from fencepost.harness.results.runs.loading import load_run, stored_results
 from fencepost.harness.results.runs.recheck import recheck
-from fencepost.harness.results.runs.replay import stored_results
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.store import REPLAY, read_json
+from fencepost.histories.store import HISTORY, REPLAY, RESULTS, read_json, run_file
 from fencepost.histories.streamed_json import to_json_data
 
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
@@ -132,19 +134,26 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     try:
         results = stored_results(run)
         plugins = plugins_in(results)
+        verdict = _verdict(run, tuple(path.stat().st_ctime_ns for path in (run / RESULTS, run_file(run, HISTORY))))
     except FencepostError as error:
         return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "mode": "", "seed": ""}
     coverage = results.get("coverage")
     faults = coverage.get("faults") if isinstance(coverage, dict) else None
     return {
         **row,
-        "verdict": str(results.get("verdict")),
+        "verdict": verdict,
         "rules": _rules(results) + changed_words(plugins),
         "replay": f"fencepost replay {run}{plugin_options(plugins)}",
         "mode": str(results.get("mode", "")),
         "seed": results.get("seed", ""),
         "faults": ", ".join(faults) if isinstance(faults, dict) else "",
     }
+
+
+@lru_cache(maxsize=4096)
+def _verdict(run: Path, changed_ns: tuple[int, ...]) -> Verdict:
+    """Return a run's verdict. Its history is read again only if one of its files has changed."""
+    return load_run(run).verdict
 
 
 def _rules(results: Mapping[str, Any]) -> str:

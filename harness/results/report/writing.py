@@ -15,8 +15,9 @@ from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
+from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.output_lines import read_lines
-from fencepost.harness.results.runs.replay import stored_execution, stored_results
+from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.order import explained_first, lowest_first
 from fencepost.harness.results.violations.reported import violations_in
@@ -29,7 +30,7 @@ from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
-from fencepost.histories.store import HISTORY, REPORT, REPORT_SIGNATURE, history_file, run_file
+from fencepost.histories.store import REPORT, REPORT_SIGNATURE, history_file
 from fencepost.histories.text.durations import duration, seconds
 from fencepost.histories.text.plurals import count
 
@@ -62,8 +63,7 @@ def stored_run(run_directory: Path) -> CheckedRun:
     """Read a run with its stored results. Raises InputError or HistoryError."""
     if run_directory.name in ("", ".."):
         run_directory = run_directory.resolve()  # the directory's name is needed to find the original or shrunk run
-    results = stored_results(run_directory)
-    history = read_history(run_file(run_directory, HISTORY))
+    results, history = load_run(run_directory)
     # An earlier release stored only the digests of states that differ.
     add_state_differences(violations_in(results), history.events, lambda: stored_execution(run_directory, results))
     return CheckedRun(run_directory, results, history.header, history.events, history.notes)

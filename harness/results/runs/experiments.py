@@ -8,6 +8,9 @@ on every machine.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.results.violations.explanation import ExperimentResult
@@ -115,14 +118,14 @@ def _fault_name(fault: Injected, history_index: HistoryIndex) -> str:
 
 
 def try_variation(variation: Variation, rule: str, faults: set[int], budget: Budget) -> Experiment | None:
-    """Run and check a changed spec. Return None if it cannot be run, the model crashes, or the budget ends.
+    """Run and check a changed spec. Return None if it cannot be run, is not fully checked, or the budget ends.
 
     faults: the indexes of the faults that were injected before the violation.
     """
     try:
         execution = execution_of(variation.spec)
         if variation.without is not None:
-            execution.injector.leave_out(variation.without)
+            execution.leave_out(variation.without)
         checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)
         if not budget.run(execution, execution.phases.latest_us + 1):
             return None
@@ -130,7 +133,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
         return None
     results, events = checker.results(), execution.recorder.events
     rules = list(dict.fromkeys(violation.rule for result in results for violation in result.violations))
-    if not rules and any(result.crashed for result in results):
+    if not rules and not _has_checked(execution, results):
         return None
     happened = {fault.fault for fault in HistoryIndex(execution.header, events).faults}
     if rule in rules:
@@ -141,3 +144,9 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
         outcome = PASSES
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
     return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())
+
+
+def _has_checked(execution: Execution, results: Sequence[Result]) -> bool:
+    """Return whether a changed run was checked to its end. It may lack faults and operations: that is its purpose."""
+    gaps = conclude(execution.header, execution.recorder.events, results).gaps
+    return not any(gap.kind.reported in (GapKind.CRASH, GapKind.UNFINISHED) for gap in gaps)

@@ -12,17 +12,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict, verdict_word
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
+from fencepost.harness.results.runs.loading import load_run, stored_results
 from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.results.violations.reported import (
-    MALFORMED_VIOLATION,
     ReportedViolation,
-    report_from_data,
     violations_in,
     violations_of,
 )
@@ -84,8 +83,7 @@ class Replay:
     @property
     def run_verdict(self) -> Verdict:
         """The verdict on the run itself: that of the new run if it was checked, or else the stored one."""
-        verdict: Verdict = self.results.get("verdict", UNKNOWN) if self.again is None else self.again.verdict
-        return verdict if verdict in (VALID, INVALID) else UNKNOWN
+        return verdict_word(self.results["verdict"]) if self.again is None else self.again.verdict
 
     @property
     def violations(self) -> list[ReportedViolation]:
@@ -146,46 +144,10 @@ def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequ
     return WireExecution.replaying(read_recording(run_directory / RECORDING))
 
 
-def stored_results(run_directory: Path) -> dict[str, Any]:
-    """Read the results of a stored run. Raises InputError if they are malformed."""
-    path = run_file(run_directory, RESULTS)
-    results = read_json(path)
-    if not isinstance(results, dict):
-        raise InputError(f"{path}: a run's results are a JSON object, not {type(results).__name__}")
-    stopped_at, violations = results.get("stopped_at"), results.get("violations", [])
-    if stopped_at is not None and not _is_count(stopped_at):
-        raise InputError(f"{path}: stopped_at is {stopped_at!r:.60}; it must be a whole number from 0, or null")
-    if not isinstance(violations, list):
-        raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
-    for number, violation in enumerate(violations):
-        if not (
-            isinstance(violation, dict)
-            and isinstance(violation.get("rule"), str)
-            and isinstance(violation.get("message"), str)
-            and _is_count(violation.get("time_us"))
-        ):
-            raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
-        events = violation.get("events") or []
-        if not (isinstance(events, list) and all(map(_is_count, events))):
-            raise InputError(
-                f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of whole numbers"
-            )
-    try:
-        return report_from_data(results)
-    except MALFORMED_VIOLATION:
-        raise InputError(
-            f"{path}: a violation's explanation is malformed; `fencepost check` checks the run's history file again"
-        ) from None
-
-
 def is_virtual(run_directory: Path) -> bool:
     """Return whether a stored run is that of an application in virtual time. Raises InputError."""
     about = stored_results(run_directory).get("application") if (run_directory / RESULTS).is_file() else None
     return isinstance(about, dict) and about.get("virtual_time") is True
-
-
-def _is_count(value: Any) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
 def model_of(results: dict[str, Any]) -> str:
@@ -209,8 +171,7 @@ def replay(
     """
     read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
-    history = read_history(run_file(run_directory, HISTORY))
-    results = stored_results(run_directory)
+    results, history = load_run(run_directory)
     model = model_of(results)
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None

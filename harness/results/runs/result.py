@@ -13,7 +13,7 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.gaps import Gap
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
@@ -46,6 +46,11 @@ class Crash:
     time_us: int
     details: str
     is_of_plugin: bool = False
+
+    @property
+    def gap(self) -> Gap:
+        """The crash as a reason for UNKNOWN."""
+        return Gap(GapKind.PLUGIN_FAILED if self.is_of_plugin else GapKind.CRASH, self.words())
 
     def words(self) -> str:
         """Describe the crash in one line."""

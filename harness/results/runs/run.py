@@ -149,7 +149,7 @@ class SpecRun:
         events, execution.recorder.events = execution.recorder.events, []
         gaps = repetition_gaps(execution.spec, events, execution.cluster.now_us) if repeats else []
         if self._crash is not None:
-            gaps.append(Gap(GapKind.PLUGIN_FAILED if self._crash.is_of_plugin else GapKind.CRASH, self._crash.words()))
+            gaps.append(self._crash.gap)
         elif not execution.finished and not any(result.violations for result in results):
             gaps.append(Gap(GapKind.UNFINISHED, "the run was stopped before its end"))
         make = partial(

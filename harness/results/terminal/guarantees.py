@@ -12,7 +12,16 @@ VALID: 24 runs with 588 faults
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.checkers.core.claims import APPLICATION, Checks, Claim, ClaimKind, Count, Status, checks_by_rule
+from fencepost.checkers.core.claims import (
+    APPLICATION,
+    INVARIANTS,
+    Checks,
+    Claim,
+    ClaimKind,
+    Count,
+    Status,
+    checks_by_rule,
+)
 from fencepost.checkers.policy import causes
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
@@ -85,6 +94,24 @@ def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in
         if in_pytest and claim.kind == ClaimKind.EPOCH_FENCING and claim.counts[Count.CHALLENGES] and not has_failover:
             words += "; not tried with a replaced controller"
         screen.table_row(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
+
+
+def invariant_lines(claims: Sequence[Claim]) -> list[str]:
+    """For a simulated run that is not VALID, say which invariants were violated, held, not tried or not checked."""
+    invariants = [claim for claim in leading(claims) if claim.kind in INVARIANTS]
+    if len(invariants) < len(INVARIANTS):
+        return []  # Real servers and applications have other claims.
+    is_incomplete = any(claim.gaps for claim in claims if claim.kind == ClaimKind.COMPLETE_RUN)
+    titles: dict[str, list[str]] = {}
+    for claim in invariants:
+        if claim.status == Status.VIOLATED:
+            outcome = "violated"
+        elif claim.status == Status.OPEN or is_incomplete:
+            outcome = "not checked"
+        else:
+            outcome = "not tried" if why_untried(claim, faults_in(claims) > 0) else "held"
+        titles.setdefault(outcome, []).append(claim.title)
+    return [f"{outcome}: {', '.join(names)}" for outcome, names in titles.items()]
 
 
 def why_untried(claim: Claim, has_faults: bool) -> str | None:

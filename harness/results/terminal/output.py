@@ -247,6 +247,9 @@ def add_verdict(
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)
     _add_evidence(screen, data)
+    if verdict != "valid":
+        rank = Rank.IMPORTANT if verdict == "unknown" else Rank.VERBOSE
+        screen.listed("invariants", guarantees.invariant_lines(claims), rank)
     add_tolerated(screen, verdict, data["excused"])
     add_unchecked(screen, verdict, claims)
 

@@ -14,7 +14,8 @@ from typing import Any
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.explanation import explain
-from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.violations.order import lowest_first, rules

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
-from fencepost.harness.results.runs.replay import stored_results
+from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal.guarantees import claims_in
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
