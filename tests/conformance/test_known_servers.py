@@ -138,8 +138,9 @@ def test_the_databases_and_binary_values_of_redis_are_read() -> None:
 def test_a_deadlock_of_mysql_rolls_the_transaction_back(server: str) -> None:
     with started(server, database="shop") as cluster:
         port = int(cluster.dependencies.variables_of(0)["FENCEPOST_DEPENDENCY_DB_PORT"])
-        with pymysql.connect(host="127.0.0.1", port=port, user="root", database="shop", ssl_disabled=True) as database:
+        with pymysql.connect(host="127.0.0.1", port=port, user="root", database="shop") as database:
             execute = database.cursor().execute
+            assert not database.server_capabilities & pymysql.constants.CLIENT.SSL
             execute("CREATE TABLE t (n int)")
             cluster.inject("reject-calls call=2 times=1")
             execute("INSERT INTO t VALUES (1)")

@@ -39,6 +39,9 @@ def serve(server: str, folder: str, port: str, user: str, database: str) -> int:
             "--skip-name-resolve",
             "--loose-innodb-log-file-size=16M",
             "--innodb-flush-log-at-trx-commit=0",
+            # Drivers prefer TLS, behind which the proxy cannot reject a call. MySQL 8.4 knows only the first of these.
+            "--loose-auto-generate-certs=OFF",
+            "--loose-skip-ssl",
         ]
         if os.getuid() == 0:
             settings.append("--user=root")

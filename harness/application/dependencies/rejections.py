@@ -16,12 +16,22 @@ _HTTP_REQUEST = re.compile(rb"[A-Z]{3,7} \S+ HTTP/1\.[01]\r\n")
 _COMMENTS = rb"(?is)(?:\s|/\*.*?\*/|--[^\n]*\n)*+"
 _CHANGE = rb"(?:INSERT|UPDATE|DELETE|REPLACE|MERGE)\b"
 _WRITE = re.compile(_COMMENTS + _CHANGE)
+#: Drivers and pools call these, and none of them waits for a lock.
+_BUILT_IN = (
+    rb"(?:pg_catalog\.)?(?:pg_(?!advisory_(?:xact_)?lock)\w+|current_\w+|txid_\w+|to_\w+|version|database|schema|user|now"
+    rb"|set_config|nextval|currval|lastval|last_insert_id|connection_id|row_count|found_rows|uuid|gen_random_uuid|cast"
+    rb"|convert|convert_tz|coalesce|concat|timediff|clock_timestamp|unnest|generate_series)\s*\("
+)
+#: A query of nothing but a function, which may write.
+_FUNCTION = rb"SELECT\s+(?:[\w\s,*]+?\sFROM\s+)?(?!%b)[\w.\"`]+\s*\((?!(?:'[^']*'|[^'])*?\bFROM\b)" % _BUILT_IN
+_ROW_LOCK = rb"\b(?:FOR\s+(?:NO\s+KEY\s+|KEY\s+)?(?:UPDATE|SHARE)|LOCK\s+IN\s+SHARE\s+MODE)\b"
 #: The statements that wait for locks on rows, perhaps behind the start of their transaction.
 _LOCKING = re.compile(
     _COMMENTS
-    + rb"(?P<begin>(?:BEGIN|START TRANSACTION)[^;]*;\s*)?(?:%b|CALL\b|WITH\b.*\b%b|SELECT\b.*\bFOR UPDATE\b)"
-    % (_CHANGE, _CHANGE)
+    + rb"(?P<begin>(?:BEGIN|START TRANSACTION)[^;]*;\s*)?(?:%b|CALL\b|WITH\b.*\b%b|(?:SELECT|WITH)\b.*%b|%b)"
+    % (_CHANGE, _CHANGE, _ROW_LOCK, _FUNCTION)
 )
+_XA = re.compile(_COMMENTS + rb"XA\s+(?:(?P<start>START|BEGIN)|COMMIT|ROLLBACK)\b")
 
 
 class Dialogue:
@@ -39,7 +49,10 @@ class Dialogue:
         raise NotImplementedError
 
     def answer(self, received: bytes) -> bytes:
-        """Take the server's next bytes, and return what the client gets."""
+        """Take the server's next bytes, and return what the client gets.
+
+        Raises ConnectionResetError if the server has not done what `refusal` asked for.
+        """
         return received
 
 
@@ -135,7 +148,8 @@ class _PostgreSql(Dialogue):
 class _MySql(Dialogue):
     """Makes a statement of MySQL fail with a deadlock.
 
-    The statement is replaced by ROLLBACK, which is what InnoDB does to the victim of a deadlock.
+    The statement is replaced by ROLLBACK, which is what InnoDB does to the victim of a deadlock. An XA
+    transaction cannot be rolled back like that, so its statements are left alone.
     """
 
     _QUERY, _PREPARE, _EXECUTE = b"\x03", b"\x16", b"\x17"
@@ -154,7 +168,9 @@ class _MySql(Dialogue):
         #: The ids of the prepared statements that write, and whether the next answer has a further one.
         self._writes: set[bytes] = set()
         self._is_preparing = False
-        self._own_answers = 0
+        self._is_in_xa = False
+        #: For each command of `refusal` that has no answer yet, whether it must succeed.
+        self._own_answers: list[bool] = []
         self._unread = b""
 
     @property
@@ -172,6 +188,10 @@ class _MySql(Dialogue):
         if command != self._packet(0, body):
             return None
         self._is_preparing = body[:1] == self._PREPARE and bool(_WRITE.match(body, 1))
+        if body.startswith(self._query) and (xa := _XA.match(body, len(self._query))):
+            self._is_in_xa = bool(xa["start"])
+        if self._is_in_xa:
+            return None
         is_locking = body.startswith(self._query) and _LOCKING.match(body, len(self._query))
         is_prepared_write = body[:1] == self._EXECUTE and body[1:5] in self._writes
         return CallProtocol.MYSQL if command == sent and (is_locking or is_prepared_write) else None
@@ -182,7 +202,7 @@ class _MySql(Dialogue):
         )
         # A client may send the types of a statement's parameters only once, so the server must get them.
         commands = [rollback, read_only, sent, rollback] if sent[4:5] == self._EXECUTE else [rollback]
-        self._own_answers = len(commands)
+        self._own_answers = [command is not sent for command in commands]
         return b"".join(commands)
 
     def answer(self, received: bytes) -> bytes:
@@ -196,8 +216,10 @@ class _MySql(Dialogue):
             return received
         self._unread += received
         while self._own_answers and len(self._unread) >= (size := 4 + int.from_bytes(self._unread[:3], "little")):
+            if self._own_answers.pop(0) and self._unread[4:5] != b"\0":
+                # The write may have taken effect. A broken connection leaves that open, and a deadlock would deny it.
+                raise ConnectionResetError
             self._unread = self._unread[size:]
-            self._own_answers -= 1
         return b"" if self._own_answers else self._packet(1, self._DEADLOCK)
 
     @staticmethod
