@@ -1,21 +1,15 @@
 """Puts the services of `--init` under a `ConnectionGuard`, and says where that is not possible."""
 
-import contextlib
-import errno
 import os
 import re
-import socket
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 
 from fencepost.harness.application.deployment.addresses import read_address
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.file_values import inside
-from fencepost.harness.application.processes.connection_guard import ConnectionGuard, is_usual_port
-from fencepost.harness.application.processes.listeners import tcp_listeners
-from fencepost.harness.application.processes.socket_holders import PROC
+from fencepost.harness.application.processes.connection_guard import ConnectionGuard
 from fencepost.harness.application.processes.socket_trap import can_trap
-from fencepost.harness.wire.server import LOOPBACK
 
 #: The value of `--allow-address` that switches the guard off.
 ALL = "all"
@@ -51,24 +45,3 @@ def guarded(service: Service, guard: ConnectionGuard | None) -> Service:
     if guard is None or why_unguarded(service):
         return service
     return replace(service, command=service.command._replace(connections=guard))
-
-
-def ports_at_risk(named: Sequence[str]) -> list[int]:
-    """Return the usual ports of Kafka and databases at which something listens here, apart from the named ones."""
-    usual = [port for port in range(1 << 16) if is_usual_port(port)]
-    unnamed = [port for port in usual if f"localhost:{port}" not in named and f"{LOOPBACK}:{port}" not in named]
-    if (PROC / "net/tcp").exists():
-        return sorted({port for _, port, _ in tcp_listeners()}.intersection(unnamed))
-    return list(filter(_is_taken, unnamed))
-
-
-def _is_taken(port: int) -> bool:
-    """Try to bind the port, because even an empty connection would disturb its server."""
-    for family, host in (socket.AF_INET, LOOPBACK), (socket.AF_INET6, "::1"):
-        with contextlib.suppress(OSError), socket.socket(family) as probe:
-            try:
-                probe.bind((host, port))
-            except OSError as error:
-                if error.errno == errno.EADDRINUSE:
-                    return True
-    return False

@@ -55,7 +55,7 @@ def observe(
 def port_of(address: str) -> int:
     """Return the port of `HOST:PORT`, and 0 for the path of a Unix socket."""
     port = address.rpartition(":")[2]
-    return int(port) if port.isdecimal() else 0
+    return int(port) if port.isdecimal() and not address.startswith(("/", "@")) else 0
 
 
 class Observer(ABC):

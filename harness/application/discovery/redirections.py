@@ -1,5 +1,6 @@
 """Learns which addresses a program tries, and gives it servers of the run in their place."""
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
@@ -96,6 +97,8 @@ class Redirections:
         targets = {}
         for address in tried:
             who = f"{service or 'the command'} tried {address}"
+            if not (port_of(address) or address[0] == "@" or os.path.exists(address)):
+                continue  # libraries look for optional agents, and without the guard they would find none either
             if not port_of(address) or (address[0] == "[" and is_usual_port(port_of(address))):
                 self.obstacles.append(f"{who}, which cannot lead to a server of the run; give it localhost:PORT")
             elif name := self._server_at(address):

@@ -1,7 +1,8 @@
 """Keeps the services that `--init` starts away from servers outside the run, such as a developer's own database.
 
-A `SocketTrap` asks the guard before each bind and connect of a service. A connection by TCP, or to the Unix socket of a
-database, is refused and recorded, unless a process of the run listens there or the user has named the address.
+A `SocketTrap` asks the guard before each bind and connect of a service. A connection by TCP or to a Unix socket is
+refused and recorded, unless a process of the run listens there, the user has named the address, or it is one of the
+system's own sockets for logs and lookups.
 
 This prevents accidents. It is no sandbox: a program that wants to get out can.
 """
@@ -15,12 +16,13 @@ from collections.abc import Iterable
 
 from fencepost.harness.application.processes.complaints import DATABASE_PORTS, KAFKA_PORT
 from fencepost.harness.application.processes.listeners import Ip, ip_of, tcp_links_at, unix_links_at
-from fencepost.harness.application.processes.socket_holders import PROC, open_files, programs_holding, with_descendants
+from fencepost.harness.application.processes.socket_holders import PROC, open_files, with_descendants
 from fencepost.harness.application.processes.socket_trap import SocketCall
 
-#: In the path of a socket or the name of its program. A container's engine would start programs that nothing guards.
-_GUARDED_UNIX_SERVER = re.compile(
-    r"(?i)pgsql|postgres|pgbouncer|mysql|maria|mongo|redis|valkey|memcache|(?:docker|podman)\.sock"
+#: The resolved paths through which the C library logs, and looks up hosts and users.
+_SYSTEM_SOCKET = re.compile(
+    r"/dev/log|/var/lib/sss/pipes/nss|(?:/var)?/run/(?:nscd/socket|nslcd/socket|avahi-daemon/socket"
+    r"|(?:samba/)?winbindd/pipe|systemd/(?:notify|(?:journal|resolve|userdb)/[^/]+))"
 )
 #: The start of the command line of a tool that downloads libraries, and runs the service in another process.
 _BUILD_TOOL = re.compile(
@@ -98,10 +100,7 @@ class ConnectionGuard:
     def _permits_path(self, path: str) -> bool:
         if path in self.named or path in map(os.path.realpath, self.named):
             return True
-        links = unix_links_at(path)
-        # Only the last folder counts, because a project's own may be named after its database.
-        names = [*path.split("/")[-2:], *programs_holding(links)]
-        return not any(map(_GUARDED_UNIX_SERVER.search, names)) or self._are_of_run(links)
+        return _SYSTEM_SOCKET.fullmatch(path) is not None or self._are_of_run(unix_links_at(path))
 
     def _are_of_run(self, links: set[str]) -> bool:
         if not links <= self._links_of_run:

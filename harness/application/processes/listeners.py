@@ -15,6 +15,8 @@ from fencepost.harness.application.processes.socket_holders import PROC
 
 Ip = IPv4Address | IPv6Address
 _LISTENING = "0A"
+#: A flag and a type of Unix sockets.
+_ACCEPTING, _DATAGRAM = "00010000", "0002"
 
 
 def ip_of(address: bytes | str) -> Ip:
@@ -49,9 +51,13 @@ def unix_links_at(path: str) -> set[str]:
     links = set()
     for line in os.fsdecode((PROC / "net/unix").read_bytes()).splitlines()[1:]:
         match line.split(maxsplit=7):
-            case [_, _, _, "00010000", _, _, inode, bound]:
+            case [_, _, _, flags, kind, _, inode, bound] if flags == _ACCEPTING or kind == _DATAGRAM:
                 is_relative = not bound.startswith("/")
-                if path.endswith(os.path.basename(bound)) if is_relative else os.path.realpath(bound) == path:
+                if (
+                    os.path.basename(path) == os.path.basename(bound)
+                    if is_relative
+                    else os.path.realpath(bound) == path
+                ):
                     links.add(f"socket:[{inode}]")
     return links
 

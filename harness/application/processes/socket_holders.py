@@ -126,15 +126,6 @@ def open_files(pids: Iterable[int]) -> set[str]:
     return links
 
 
-def programs_holding(links: Iterable[str]) -> Iterator[str]:
-    """Yield the name of each program that has one of these sockets open."""
-    wanted = set(links)
-    for pid in _processes():
-        with contextlib.suppress(OSError):
-            if wanted and not wanted.isdisjoint(_links_of(pid)):
-                yield (PROC / f"{pid}/comm").read_text(errors="replace").strip()
-
-
 def _rows_of(group: int) -> Iterator[tuple[tuple[int, int], _End]]:
     with contextlib.suppress(OSError):
         links = {link for pid in members(group) for link in _links_of(pid)}

@@ -155,13 +155,11 @@ def _watch(plan: Plan, hints: Hints, options: ExecOptions) -> Discovery:
         programs = [producer] if plan.is_exact else [*services, producer]
         if reason := next(filter(None, map(isolation.why_unguarded, filter(None, programs))), None):
             remark(f"--init cannot keep the application from your running servers: {reason}")
-            if ports := ", ".join(map(str, isolation.ports_at_risk(named))):
-                return Discovery(
-                    failures=[
-                        f"nothing was started, because a server on port {ports} could get the test's input; "
-                        "stop it, or go on with --allow-address all"
-                    ]
-                )
+            failure = (
+                "nothing was started, because any server that the application can reach could get the test's input; "
+                "check its addresses, and go on with --allow-address all"
+            )
+            return Discovery(failures=[failure])
         guard = ConnectionGuard(named)
         plan = _with_services(plan, [isolation.guarded(service, guard) for service in services])
         producer = producer and isolation.guarded(producer, guard)

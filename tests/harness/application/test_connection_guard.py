@@ -1,6 +1,7 @@
 """`exec --init` keeps services from servers outside the run. Each address here is a socket of the test itself."""
 
 import json
+import re
 import select
 import shlex
 import socket
@@ -16,6 +17,7 @@ from command_line import in_process
 
 from fencepost.harness.application.deployment.description import Service
 from fencepost.harness.application.discovery import isolation
+from fencepost.harness.application.processes import connection_guard
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.complaints import DATABASE_PORTS
 from fencepost.harness.application.processes.connection_guard import ConnectionGuard
@@ -72,12 +74,29 @@ def test_a_server_of_the_run_is_reached_but_not_another_with_its_port(outsider):
         assert refused_of(client(outsider.getsockname()), guard)
 
 
-@pytest.mark.parametrize(("name", "is_refused"), [(".s.PGSQL.5432", True), ("mysqld.sock", True), ("log", False)])
-def test_the_unix_socket_of_a_database_is_refused(name, is_refused):
+@pytest.mark.parametrize("name", [".s.PGSQL.5432", "shop:europe:main", "log"])
+def test_a_unix_socket_outside_the_run_is_refused(name):
     with socket.create_server(name, family=socket.AF_UNIX) as server:
-        assert bool(refused_of(client(name, "AF_UNIX"), ConnectionGuard([]))) == is_refused
-        assert was_reached(server) != is_refused
+        assert refused_of(client(name, "AF_UNIX"), ConnectionGuard([]))
+        assert not was_reached(server)
         assert refused_of(client(name, "AF_UNIX"), ConnectionGuard([f"./{name}"])) == []
+
+
+@pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM])
+def test_a_unix_socket_of_the_run_is_reached(kind):
+    guard = ConnectionGuard([])
+    with socket.socket(socket.AF_UNIX, kind) as server:
+        server.bind("of-the-run")
+        if kind == socket.SOCK_STREAM:
+            server.listen()
+        assert refused_of(client("of-the-run", f"AF_UNIX, {kind.name}"), guard) == []
+
+
+def test_a_unix_socket_of_the_system_is_reached(monkeypatch):
+    monkeypatch.setattr(connection_guard, "_SYSTEM_SOCKET", re.compile(re.escape(str(Path("names").resolve()))))
+    with socket.create_server("names", family=socket.AF_UNIX) as server:
+        assert refused_of(client("names", "AF_UNIX"), ConnectionGuard([])) == []
+        assert was_reached(server)
 
 
 def test_udp_and_a_build_tool_are_not_restricted(outsider):
@@ -116,9 +135,8 @@ def test_an_address_is_learnt_although_no_error_names_it(fencepost, outsider, mo
     assert not was_reached(outsider)
 
 
-def test_without_the_guard_a_running_database_stops_the_start(fencepost, outsider, monkeypatch):
+def test_without_the_guard_init_starts_nothing_unasked(fencepost, monkeypatch):
     monkeypatch.setattr(isolation, "can_trap", lambda: False)
-    monkeypatch.setitem(DATABASE_PORTS, outsider.getsockname()[1], "postgresql")
     code, out, err = fencepost(*SMALL, "--json", "touch", "started")
     assert code == 2
     assert "--allow-address all" in out
