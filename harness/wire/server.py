@@ -28,7 +28,7 @@ LOOPBACK = "127.0.0.1"
 MAX_CATCH_UP_US = 200_000
 
 #: Events this close run without a sleep, which would take longer than the few hops of a request.
-_AHEAD_US = 3_000
+AHEAD_US = 3_000
 _READ_BYTES = 1 << 20
 
 
@@ -277,7 +277,7 @@ class WireServer:
 
     def _run_due(self) -> None:
         scheduler = self.execution.cluster.simulation.scheduler
-        end_us = self._now_us() + _AHEAD_US
+        end_us = self._now_us() + AHEAD_US
         while (next_us := scheduler.next_us) <= end_us:
             scheduler.run_until(next_us)
 

@@ -11,6 +11,7 @@ from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.probe.call_sites import SEEK, THREAD_END
 from fencepost.harness.results.violations.explanation import StoryLine
+from fencepost.harness.wire.server import AHEAD_US
 from fencepost.histories.event import Event
 
 #: The programs' clock is known to a millisecond.
@@ -28,7 +29,10 @@ def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record:
     lines: list[StoryLine] = []
     for step in story:
         first_us, last_us = events[step.first].time_us, events[step.last].time_us
-        places = _places(step, first_us, last_us, run_record.processes.call_sites)
+        # The cluster's clock runs a little ahead of a real one. So the poll that follows a fetch response can seem to
+        # precede it, although the poll before that has returned the records.
+        lead_us = AHEAD_US + 2 * _PRECISION_US if step.act is Act.FETCH and not run_record.clock.is_virtual else 0
+        places = _places(step, first_us - lead_us, last_us - lead_us, run_record.processes.call_sites)
         lines.append(
             StoryLine(
                 kind=step.act.value,

@@ -77,6 +77,11 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
             "it ended after sending the record, and sent it again after its restart",
             f"An outbox cannot avoid that; {allow}",
         )
+    if first.owner != other.owner and (record is None or not reader.groups):
+        return Party.APPLICATION.blamed(
+            "two instances each wrote an output for it",
+            "Let only one instance take each input, as with a consumer group or a lock on an outbox's rows",
+        )
     if is_same and not first.is_acknowledged and not is_reread:
         return Party.APPLICATION.blamed(
             "it sent its output again after an error, but the first was written",
@@ -289,6 +294,11 @@ def _after_delivery(
             why, "Load a topic up to its end offset; an empty poll or an error is not its end"
         ), commits
     if not all(map(is_explained, (first, *lasts.values()))):
+        if all(_came_first_after_restart(reader, record) for record in (first, *lasts.values())):
+            why = "a new process got the record with its first fetch, and went on without an output"
+            return Party.APPLICATION.blamed(
+                why, "Process each record that a poll returns, also in the first poll"
+            ), commits
         why = "it fetched the record and went on without an output, and no crash explains that"
         return Party.APPLICATION.blamed(why, _if_not_one_to_one(reader)), commits
     if crash is None and (interruption := _interruption(reader, first)):
@@ -300,6 +310,16 @@ def _after_delivery(
     who = reader.app_header.name_of(commit.instance)
     why = f"{who} committed past it at {seconds(commit.time_us)}, and {'exited' if end.is_exit else 'ended'}"
     return Party.APPLICATION.blamed(f"{why} before it had written the output", advice), (commit.index, end.event)
+
+
+def _came_first_after_restart(reader: ApplicationReader, record: Stored) -> bool:
+    """Whether a record's last delivery was the first from its partition to a process that follows another."""
+    reads = [read for read in partition_of(reader, record).reads if read.offsets]
+    for delivery in [read for read in reads if record.offset in read.offsets][-1:]:
+        born = reader.ends.lifetime(delivery.instance, delivery.answer.index).start
+        own = (read for read in reads if read.instance == delivery.instance and read.answer.index >= born)
+        return born > 0 and next(own) is delivery
+    return False
 
 
 def _interruption(reader: ApplicationReader, record: Stored) -> str | None:

@@ -115,3 +115,10 @@ def test_a_partial_request(doubtful: list[str], held: list[str], verdict: str, w
 def test_a_dead_letter_is_not_lost_while_a_usual_place_keeps_it(usual: str, now: str, verdict: str) -> None:
     facts = {"dead_letter": ["", "dlq"], "keepers": list(usual), "effects": FoundEffects(keepers=list(now)).to_data()}
     assert consumer("abc").produce("ac").commit(3).check(droppable=["b"], **facts).verdict == verdict
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_the_first_poll_of_a_new_process_explains_a_skipped_input(is_restarted: bool) -> None:
+    run = Run().produce("ab", to="in-0").end_setup()
+    result = (run.kill() if is_restarted else run).join().fetch().produce("b").commit(2).check()
+    assert ("also in the first poll" in messages(result)) == is_restarted
