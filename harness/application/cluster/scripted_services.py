@@ -15,6 +15,7 @@ from itertools import accumulate, pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
+from fencepost.harness.application.cluster.blockade import Blockade
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.request_sender import RequestSender
 from fencepost.harness.application.cluster.run_context import RunContext
@@ -137,6 +138,7 @@ class ScriptedServices(RunningServices):
         self._events, self._earlier_moves = self._setup.first_event, 0
         self._has_fetched = self._has_joined = False
         self._committed_us = 0
+        self._blockade: Blockade | None = None
         #: The index of the event from which there is a record that it can never write.
         self._may_halt_from = NEVER
         dead_letter = (script.service, script.dead_letters) if script.dead_letters else ()
@@ -248,7 +250,8 @@ class ScriptedServices(RunningServices):
                 spare_supervisor.retire()
                 self._progress.retire(self._own[-1])
                 self._disturb(step)
-            case Action.INJECT:
+            case Action.INJECT | Action.BLOCK:
+                self._blockade = Blockade(self._own) if step.action is Action.BLOCK else None
                 self._disturb(step)
             case Action.HEAL:
                 self._server.end_faults()
@@ -320,17 +323,26 @@ class ScriptedServices(RunningServices):
 
         def is_over(status: Status) -> bool:
             self._read_events()
+            self._lift_blockade()
             waited_us = status.time_us - max(began_us, self._progress.healed_us)
             return is_done(status) or (patience_us is not None and waited_us > min(patience_us, status.limit_us // 2))
 
         limit_us = self._deployment.timeout_us + sum(max(step.amount_us, step.period_us) for step in self._script.steps)
         return self._wait(is_over, limit_us, self._late("caught up"))
 
+    def _lift_blockade(self) -> None:
+        exits = (end for _, supervisor in self._started for end in supervisor.exits)
+        if self._blockade is not None and self._blockade.has_given_up(exits):
+            self._blockade = None
+            self._server.end_faults()
+
     def _read_events(self) -> None:
         events = self._server.execution.recorder.events[self._events :]
         self._events += len(events)
         for event in events:
             self._moves.feed(event)
+            if self._blockade is not None:
+                self._blockade.feed(event)
             if isinstance(event, Injected) and event.sticky:
                 self._may_halt_from = event.index
             if isinstance(event, AppCommit) and event.instance in self._own:

@@ -41,6 +41,8 @@ class Action(StrEnum):
     AWAIT_TIMER = "await-timer"
     #: Add `faults`.
     INJECT = "inject"
+    #: Add `faults`, and end them early if the service exits or goes past the input that they have hit.
+    BLOCK = "block"
     #: Wait until the faults have come and gone.
     SETTLE = "settle"
     #: End the faults.

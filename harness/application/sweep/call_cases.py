@@ -9,7 +9,9 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
+from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import (
+    REFUSED,
     REJECTED_ONCE,
     RETRIABLE_LONG,
     Area,
@@ -38,19 +40,25 @@ from fencepost.nemesis.kinds.dependencies import (
     rejection_of,
 )
 
+#: Common drivers and pools wait up to 30 s for a connection before they report an error.
+_LONGEST_REFUSAL_US = 35_000_000
+
 
 @in_manual(
     "NAME:call-N",
     "A call to a [dependency](fencepost-toml.md#dependencies) is refused once or for long, or its answer is "
     "lost or late; and the signals. There is a row for each call of a record, up to 8, and for the last call "
     "before a write or commit. A service that does not use Kafka itself gets no signals. In `rejected-once`, "
-    "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes.",
+    "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes. "
+    "In `refused`, that call and all later ones are refused until the service exits or commits later input, for at "
+    "most 35 s, which outlasts the retries of most drivers.",
 )
 def of_calls(swept: SweptService) -> Iterator[SweepCase]:
     """Yield the sweep's cases for each dependency that the service calls while it processes input."""
     for name in swept.profile.dependencies:
         yield from _rejections(swept, name)
         for position, (call_name, occurrence) in enumerate(_occurrences(swept, name).items()):
+            yield _refused(swept, name, call_name, occurrence, is_required=position == 0)
             for step_fault in _step_faults(swept, name, f"call {call_name} to {name}"):
                 yield SweepCase(
                     row=Row(swept.name, f"{name}:call-{call_name}", has_columns=True, is_call=True),
@@ -67,6 +75,29 @@ def of_calls(swept: SweptService) -> Iterator[SweepCase]:
                 if position == 0 and step_fault.refuses is not None:
                     # Also kill or stop the service while its calls are being refused.
                     yield from ends_during(swept, name, step_fault, occurrence)
+
+
+def refusal_of(dependency: str, column: str, what: str) -> StepFault:
+    """Return the fault with which a dependency refuses a call and its retries, for a script that is `blocking`."""
+    fault = Fault(RefuseCalls.name, _LONGEST_REFUSAL_US, target="peer", dependency=dependency)
+    return StepFault(column, what, Area.CALL, fault, f"{CALLING}:{dependency}")
+
+
+def _refused(swept: SweptService, dependency: str, call_name: str, occurrence: int, is_required: bool) -> SweepCase:
+    """Return the case that reaches the service's own error handling. A single refusal may only test its driver."""
+    refusal = refusal_of(dependency, REFUSED, f"call {call_name} to {dependency} and its retries are refused")
+    faults = [refusal.aimed(swept.hosts(), occurrence)]
+    return SweepCase(
+        row=Row(swept.name, f"{dependency}:call-{call_name}", has_columns=True, is_call=True),
+        column=refusal.column,
+        what=refusal.what,
+        area=refusal.area,
+        run=swept.run(scripts.blocking(scripts.around(faults))) if swept.deployment.feeds else swept.run([], faults),
+        likelihood=Likelihood.HIGH,
+        is_required=is_required,
+        can_provoke=False,
+        is_always_quick=True,
+    )
 
 
 def _rejections(swept: SweptService, dependency: str) -> Iterator[SweepCase]:

@@ -55,6 +55,8 @@ def in_manual(row: str, text: str) -> Callable[[_Declared], _Declared]:
 RETRIABLE_LONG = "retriable-long"
 #: The case in which a dependency answers with an error of its own protocol.
 REJECTED_ONCE = "rejected-once"
+#: The case in which a dependency refuses calls until the service gives up.
+REFUSED = "refused"
 #: What can become of a request or a call: each heading with its two cases.
 #: The first four are classes of errors, sent once or for a long time. An "applied" error comes although the request has
 #: taken effect. The last three hit the service's process just before or after the step.
@@ -104,6 +106,7 @@ class Area(StrEnum):
     READ = "a failed read or lookup"
     RESTART = "a restart"
     REBALANCE = "a rebalance"
+    REPLICAS = "a second replica"
     CALL = "a failed call"
     LOGIN = "an expired or refused login"
     BROKERS = "a fault of the brokers"
@@ -129,6 +132,7 @@ class SweepCase:
     needs_each_error: all of `other_errors` are run, because clients treat them differently. Otherwise the next is run
         only if the process has exited at the previous one.
     is_always_quick: `--quick` runs this case even beyond its budget.
+    if_unstated: the deployment does not say that this case can happen, so its failure is only a note, with this advice.
     """
 
     row: Row
@@ -149,6 +153,7 @@ class SweepCase:
     other_errors: "tuple[SweepCase, ...]" = ()
     needs_each_error: bool = False
     is_always_quick: bool = False
+    if_unstated: str = ""
 
     @property
     def cell(self) -> str:
@@ -157,8 +162,8 @@ class SweepCase:
 
     @property
     def shown_column(self) -> str:
-        """The column of the results that shows this case. A call that is rejected once counts as a retriable error."""
-        return COLUMNS["retriable"][0] if self.column == REJECTED_ONCE else self.column
+        """The column of the results that shows this case. A rejected or refused call counts as a retriable error."""
+        return {REJECTED_ONCE: COLUMNS["retriable"][0], REFUSED: RETRIABLE_LONG}.get(self.column, self.column)
 
     @property
     def name(self) -> str:

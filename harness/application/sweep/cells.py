@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -18,7 +19,7 @@ from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import Plan, Run, run_directory
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
@@ -39,6 +40,7 @@ class State(StrEnum):
     NOT_RUN = "not-run"
     NOT_REACHED = "not-reached"
     ACCEPTED = "accepted"
+    NOTED = "noted"
     PASSED = "passed"
 
     @property
@@ -64,6 +66,8 @@ class Cell:
         # a client library that the user accepts with `--accept`.
         if not is_by_chance(outcome.gaps, OF_SCENARIOS):
             return State.UNKNOWN
+        if self.case.if_unstated:
+            return State.NOTED
         return State.ACCEPTED if is_accepted(outcome.gaps) else State.NOT_REACHED
 
     @property
@@ -114,7 +118,8 @@ def run_case(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutc
     cpu_s = time.process_time()
     outcomes = []
     for variant in (case, *case.other_errors):
-        outcomes.append(outcome := _run_with_one_error(plan, variant, store_policy))
+        perform = _run_for_note if case.if_unstated else _run_with_one_error
+        outcomes.append(outcome := perform(plan, variant, store_policy))
         cell = Cell(case, outcome)
         if not (cell.has_only_exited or (case.needs_each_error and cell.state in (State.PASSED, State.ACCEPTED))):
             break
@@ -152,6 +157,23 @@ def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) 
         return unconfirmed(outcome, "--time-limit ended the run")
     # The other gaps, such as a fault that has not come, only follow from that.
     return replace(outcome, gaps=[gap for gap in result.record.gaps if gap.kind is GapKind.UNFINISHED])
+
+
+def _run_for_note(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
+    """Perform a case whose failure is only a note, and so is not worth a confirmation in real time."""
+    with ending_cleanly(), run_directory() as directory:
+        result = plan.perform(plan, case.run._replace(directory=Path(directory)), NO_PROGRESS)
+        if store_policy.keeps_all or result.verdict != "valid":
+            plan.store(result, f"sweep-{case.cell}")
+    outcome = _outcome_of(case, case.run, result)
+    if outcome.verdict == "valid":
+        return outcome
+    if result.record.services.is_cut_off:
+        gaps = [gap for gap in result.record.gaps if gap.kind is GapKind.UNFINISHED]
+    else:
+        reason = (Cell(case, outcome).reason or "").rstrip(".")
+        gaps = [Gap(GapKind.NOT_TRIGGERED, f"when {case.what}: {reason}. {case.if_unstated}")]
+    return replace(outcome, verdict="unknown", violations=[], claims=[], gaps=gaps)
 
 
 def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:

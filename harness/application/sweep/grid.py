@@ -126,7 +126,7 @@ class Grid:
     def conclusion(self) -> Conclusion:
         """Return the verdict of the sweep. A case whose fault never hit is no evidence."""
         series, whole = Series(OF_SCENARIOS, share=_MOST_SET_ASIDE), Claim(ClaimKind.COMPLETE_RUN)
-        for cell in self.cells:
+        for cell in [cell for cell in self.cells if cell.state is not State.NOTED] or self.cells:
             if (outcome := cell.outcome) is not None:
                 series.add(outcome.verdict, outcome.gaps, outcome.claims, cell.case.name)
         if self.stopped is not None:

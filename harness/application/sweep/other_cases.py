@@ -10,14 +10,15 @@ from dataclasses import replace
 from itertools import product
 
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
+from fencepost.harness.application.deployment.script import Restart
 from fencepost.harness.application.running.campaign import applicable
 from fencepost.harness.application.sweep import scripts
+from fencepost.harness.application.sweep.call_cases import refusal_of
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.target import KILL, StepFault, SweptService
 from fencepost.harness.wire.broker.census import has_fetch_sessions
-from fencepost.nemesis.core.events import APPLICATION, CALLING
+from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.core.faults import Fault, Trigger
-from fencepost.nemesis.kinds.dependencies import RefuseCalls
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions
 
 
@@ -34,7 +35,7 @@ def restart(swept: SweptService) -> Iterator[SweepCase]:
 
 @in_manual(
     "last-input",
-    "If the service keeps only the last input of each key: a kill after a commit, or a refused call, at records that "
+    "If the service keeps only the last input of each key: a kill after a commit, or refused calls, at records that "
     "no later one overwrites.",
 )
 def at_last_input(swept: SweptService) -> Iterator[SweepCase]:
@@ -44,19 +45,18 @@ def at_last_input(swept: SweptService) -> Iterator[SweepCase]:
     instances = swept.deployment.numbers_of(swept.name)
     kill = replace(KILL, target="peer")
     step_faults = [StepFault("killed", "it is killed after a commit", Area.RESTART, kill, f"{APPLICATION}committed")]
-    for name in swept.profile.dependencies:
-        refusal = Fault(RefuseCalls.name, swept.long_us, target="peer", dependency=name, times=1)
-        step_faults.append(
-            StepFault(f"refused-{name}", f"a call to {name} is refused", Area.CALL, refusal, f"{CALLING}:{name}")
-        )
+    step_faults += [
+        refusal_of(name, f"refused-{name}", f"the calls to {name} are refused") for name in swept.profile.dependencies
+    ]
     for step_fault in step_faults:
         if swept.profile.times_of(step_fault.point, instances):
+            steps = scripts.at_few_records([step_fault.aimed(swept.hosts())])
             yield SweepCase(
                 row=Row(swept.name, "last-input"),
                 column=step_fault.column,
                 what=f"{step_fault.what}, at the last input of a key",
                 area=step_fault.area,
-                run=swept.run(scripts.at_few_records([step_fault.aimed(swept.hosts())])),
+                run=swept.run(scripts.blocking(steps) if step_fault.area is Area.CALL else steps),
                 can_provoke=False,
                 is_always_quick=True,
             )
@@ -113,6 +113,31 @@ def moves(swept: SweptService) -> Iterator[SweepCase]:
             likelihood=Likelihood.HIGH,
             proofs=(Proof.RETURN if is_returned else Proof.MOVE, *([Proof.BACKLOG] if has_backlog else [])),
         )
+
+
+@in_manual(
+    "replicas",
+    "`two`: a service without a consumer group runs as two instances, without a fault. A failure is only a note, "
+    "unless `instances` states several.",
+)
+def replicas(swept: SweptService) -> Iterator[SweepCase]:
+    """Yield the case in which two instances must share their work, although no group divides it between them."""
+    if swept.times_of("assigned") or not swept.keeps_position:
+        return
+    run, is_stated = swept.run_at_work([], instances=2), swept.service.instances > 1
+    assert run.script is not None
+    # A second instance may be unable to start, as with a fixed port. Restarts would only hide that.
+    script = run.script._replace(restart=Restart.NEVER)
+    yield SweepCase(
+        row=Row(swept.name, "replicas"),
+        column="two",
+        what="two replicas run",
+        area=Area.REPLICAS,
+        run=run._replace(script=script),
+        can_provoke=False,
+        is_always_quick=True,
+        if_unstated="" if is_stated else "If you run several replicas, give the service instances = 2",
+    )
 
 
 @in_manual("brokers", "The [scenarios](scenarios.md) that stop brokers, and `retention`.")

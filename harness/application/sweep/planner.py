@@ -47,6 +47,7 @@ _ROWS = (
     other_cases.evictions,
     login_cases.of_logins,
     other_cases.moves,
+    other_cases.replicas,
     input_cases.unusual_input,
     other_cases.of_brokers,
     scenario_cases.of_scenarios,
@@ -100,6 +101,8 @@ class SweepPlanner:
             yield from (case for cases_of in _ROWS for case in cases_of(swept) if case.never not in ruled_out)
         for swept in self._others:
             yield from call_cases.without_kafka(swept)
+            if any(call_cases.of_calls(swept)):
+                yield from other_cases.replicas(swept)
             yield from (case for case in scenario_cases.of_scenarios(swept) if case.area is Area.CALL)
 
     def second_round(self, cells: Sequence[Cell]) -> Iterator[SweepCase]:

@@ -43,6 +43,11 @@ def around(faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), _BATCH, _STEADY, _AWAIT_FAULTS, _TAIL]
 
 
+def blocking(steps: Sequence[ScriptStep]) -> list[ScriptStep]:
+    """Return a script whose faults end as soon as the service exits, or skips the input that they have hit."""
+    return [step._replace(action=Action.BLOCK) if step.action is Action.INJECT else step for step in steps]
+
+
 def hurried(steps: Sequence[ScriptStep]) -> list[ScriptStep]:
     """Return a script with the same input in less time, for a fault that does not wait for a periodic commit."""
     return [step._replace(action=Action.RUSH) if step == _STEADY else step for step in steps]

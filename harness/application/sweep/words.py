@@ -16,6 +16,7 @@ _MARKS = {
     State.NOT_RUN: "_",
     State.NOT_REACHED: "-",
     State.ACCEPTED: "a",
+    State.NOTED: "n",
     State.PASSED: "+",
 }
 _EXITED = "e"

@@ -190,6 +190,7 @@ def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
     if decides_verdict and unknown is not None and unknown.outcome is not None:
         add_details(screen, unknown.outcome.details)
         screen.command("repeat", _repeat_line(unknown))
+    screen.listed("note", [f"{cell.case.name}: {cell.reason}" for cell in grid.having(State.NOTED)], Rank.ALWAYS)
     for state in (State.ACCEPTED, State.NOT_REACHED):
         by_reason: dict[str | None, list[str]] = {}
         for cell in grid.having(state):
@@ -240,7 +241,7 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None)
 def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.JunitCase]:
     for cell in grid.cells:
         name, outcome = cell.case.name, cell.outcome
-        if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED):
+        if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED, State.NOTED):
             yield junit.JunitCase(
                 name, junit.SKIPPED, f"{cell.state.words}: {cell.reason or grid.stopped or 'a failure was found'}"
             )

@@ -1,0 +1,78 @@
+"""Which calls to a dependency are refused or rejected, and for how long."""
+
+import pytest
+from application_history import HOST, Run
+
+from fencepost.harness.application.cluster.blockade import Blockade
+from fencepost.harness.application.dependencies.rejections import Dialogue, dialogue_for
+from fencepost.histories.vocabulary import DependencyCall
+
+
+def packet(body: bytes, sequence: int = 0) -> bytes:
+    return len(body).to_bytes(3, "little") + bytes([sequence]) + body
+
+
+OK, ERROR = packet(bytes(7), 1), packet(b"\xff\x77\x05#XAE07", 1)
+EXECUTE = packet(b"\x17\1\0\0\0")
+
+
+def mysql_with_prepared_write() -> Dialogue:
+    dialogue = dialogue_for(greeting := packet(b"\x0a8.4\0" + bytes(30)), is_of_server=True)
+    dialogue.answer(greeting)
+    dialogue.follow(packet(bytes(32), 1))
+    dialogue.follow(packet(b"\x16INSERT INTO t VALUES (?)"))
+    dialogue.answer(packet(b"\0\1\0\0\0", 1))
+    return dialogue
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_hit"),
+    [
+        ("SELECT ship_order($1, 'from here')", True),
+        ("select * from shop.ship_order(1)", True),
+        ("SELECT pg_advisory_xact_lock(1)", True),
+        ("SELECT n FROM t FOR NO KEY UPDATE", True),
+        ("SELECT n FROM t FOR\n SHARE", True),
+        ("SELECT count(*) FROM t", False),
+        ("SELECT n FROM t WHERE n IN (1)", False),
+        ("select pg_catalog.version()", False),
+        ("SELECT 1", False),
+    ],
+)
+def test_postgresql_gets_a_deadlock_only_at_a_statement_that_may_lock(statement: str, is_hit: bool) -> None:
+    dialogue = dialogue_for(start := b"\0\0\0\x08\0\3\0\0", is_of_server=False)
+    dialogue.follow(start)
+    assert bool(dialogue.follow(b"Q" + (len(statement) + 5).to_bytes(4) + statement.encode() + b"\0")) == is_hit
+
+
+def test_mysql_reports_a_deadlock_only_if_its_rollback_has_succeeded() -> None:
+    dialogue = mysql_with_prepared_write()
+    dialogue.refusal(EXECUTE)
+    assert b"Deadlock" in dialogue.answer(OK + OK + ERROR + OK)
+    dialogue.refusal(EXECUTE)
+    with pytest.raises(ConnectionResetError):
+        dialogue.answer(ERROR + ERROR + OK + ERROR)
+
+
+def test_mysql_gets_no_deadlock_in_an_xa_transaction() -> None:
+    dialogue = mysql_with_prepared_write()
+    dialogue.follow(packet(b"\x03XA START 'a'"))
+    assert not dialogue.follow(EXECUTE)
+    dialogue.follow(packet(b"\x03XA COMMIT 'a'"))
+    assert dialogue.follow(EXECUTE)
+
+
+@pytest.mark.parametrize(
+    ("committed", "exits", "has_given_up"),
+    [(2, [], False), (3, [], True), (0, [(0, 9)], True), (0, [(0, 1), (1, 9)], False)],
+)
+def test_a_dependency_refuses_until_an_exit_or_a_commit_of_later_input(
+    committed: int, exits: list[tuple[int, int]], has_given_up: bool
+) -> None:
+    run, blockade = Run().produce("ab", to="in-0"), Blockade([0])
+    run.recorder.observe(
+        run.now_us, DependencyCall.F, HOST, "db", {"instance": 0, "connection": 1, "cut": True}, None, None
+    )
+    for event in run.produce("c", to="in-0").commit(committed).recorder.events:
+        blockade.feed(event)
+    assert blockade.has_given_up(exits) == has_given_up
