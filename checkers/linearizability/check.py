@@ -9,18 +9,20 @@ Each part goes through up to three stages, and stops at the first that decides i
 A counterexample (`deaths`) gives `invalid`, and a part that is left undecided gives `unknown`.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import cache, partial
-from typing import Literal
+from typing import Any, Literal, NamedTuple
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
+from fencepost.checkers.linearizability.contract import Contract, is_users
 from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.evidence import evidence_of
+from fencepost.checkers.linearizability.models.base import initial_state
 from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
 from fencepost.checkers.linearizability.search.explanation import build_counterexample
 from fencepost.checkers.linearizability.search.interface import SearchStatus
@@ -61,37 +63,66 @@ def linearizable(
         means True for operations from `MODELS[name].read`, as in `fencepost check`, and False for other operations,
         because generated examples may be trivial.
 
-    Raises ValueError if a hint of the model is wrong, or if an operation returns before it is called.
+    Raises ValueError if a hint of the model is wrong, if a model of your own changes a state in place, rejects with
+    False or is not deterministic, or if an operation returns before it is called.
     """
-    budget = budget or Unlimited()
-    if not per_key and hasattr(model, "as_whole"):
-        model, per_key = model.as_whole(), True
     given = operations if isinstance(operations, Sequence) else list(operations)
-    chosen = search_engine(engine)
+    if require_evidence is None:
+        require_evidence = isinstance(given, Recorded)
+    options = SearchOptions(per_key, budget or Unlimited(), search_engine(engine), specialised, require_evidence)
+    return analyse(given, model, options)[0]
+
+
+class SearchOptions(NamedTuple):
+    """The options of `linearizable`, and `file_time` of a `Contract`."""
+
+    per_key: bool
+    budget: Budget
+    engine: SearchEngine
+    specialised: bool = True
+    require_evidence: bool = False
+    file_time: Callable[[int], Any] | None = None
+
+
+def analyse(operations: Sequence[Operation], model: Model, options: SearchOptions) -> tuple[Analysis, Contract | None]:
+    """Return the result of `linearizable`, and for a user's model the contract under which it was checked."""
+    if not options.per_key and hasattr(model, "as_whole"):
+        model, options = model.as_whole(), options._replace(per_key=True)
+    if not is_users(model):
+        return _search(operations, model, options, None), None
+    contract = Contract(model, operations, options.file_time)
+    return contract.run(lambda: _search(operations, contract.model, options, contract)), contract
+
+
+def _search(given: Sequence[Operation], model: Model, options: SearchOptions, contract: Contract | None) -> Analysis:
+    per_key, budget, chosen, specialised, require_evidence, _ = options
     left: list[SearchablePart] = []
     probes_all = chosen is compiled.ENGINE and len(given) > _LONG_HISTORY and getattr(model, "has_small_states", False)
     try:
-        parts = chosen.parts(given, model, per_key, budget.spend)
+        parts = chosen.parts(given, model, per_key, budget.spend, contract)
         for position, part in enumerate(paced(parts, budget.spend)):
             probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else SearchStatus.RUNNING
             if probe is SearchStatus.REJECTED:
                 # The verdict is known. The other parts and the counterexample are computed only if the caller asks.
+                # A user's model must run while its contract is enforced.
                 left += parts[position:]
-                return Analysis(
-                    INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised)
-                )
+                details = partial(_check_parts, parts, left, chosen, model, budget, specialised)
+                return Analysis(INVALID, len(given), details if contract is None else details())
             if probes_all and _SMALL_PART <= part.size <= _LARGEST_PROBED:
                 budget.spend(0)
                 probe = chosen.probe(part, _LONG_PROBE_WORK * part.size)
             if probe is not SearchStatus.ACCEPTED:
                 left.append(part)
+        findings = _check_parts(parts, left, chosen, model, budget, specialised)
+        if contract is not None and not findings.deaths and not findings.undecided:
+            for part in parts:  # one that the model's `near_linear` has decided has no order, and used no cache
+                contract.replay(
+                    initial_state(model, part.key) if per_key else model.init(), part.order or (), budget.spend
+                )
     except Exhausted as exhausted:
         undecided = Undecided(part=None, operations=len(given), placed=0, explored=0, reason=str(exhausted))
         return Analysis(UNKNOWN, len(given), AnalysisDetails([], [undecided], 0, chosen.name))
-    findings = _check_parts(parts, left, chosen, model, budget, specialised)
     evidence = Evidence(gaps=[findings.undecided[0].reason]) if findings.undecided else _SEARCHED
-    if require_evidence is None:
-        require_evidence = isinstance(given, Recorded)
     if require_evidence and not findings.deaths and not findings.undecided:
         evidence = evidence_of(given, model, given.failed if isinstance(given, Recorded) else ())
         evidence.gap(*(given.gaps if isinstance(given, Recorded) else ()))

@@ -10,14 +10,15 @@ from operator import methodcaller
 from typing import Any
 
 from fencepost.checkers.core.budget import Spend
-from fencepost.checkers.linearizability.models.base import SequentialModel
+from fencepost.checkers.linearizability.contract import Contract
+from fencepost.checkers.linearizability.models.base import splits_by_key
 from fencepost.checkers.linearizability.models.effects import EffectModel
 from fencepost.checkers.linearizability.operation import Model
 from fencepost.checkers.linearizability.search.interface import SearchStatus
 from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine, strategies
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
-_INTERFACE = 9
+_INTERFACE = 10
 
 _search: Any
 try:
@@ -38,7 +39,9 @@ def is_wanted() -> bool:
     return _search is not None and os.environ.get("FENCEPOST_PURE", "") in ("", "0")
 
 
-def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[SearchablePart]:
+def _parts(
+    operations: Any, model: Model, per_key: bool, spend: Spend, contract: Contract | None = None
+) -> list[SearchablePart]:
     """Split a history into parts that are checked separately, usually one for each key.
 
     Calls from C into the Python model are slow, so two are avoided unless the model overrides the inherited methods.
@@ -49,9 +52,9 @@ def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[S
     hints = "step", "readonly", "overwrites"
     has_plain_effects = all(getattr(kind, name, None) is getattr(EffectModel, name) for name in hints)
     effect = model.effect if has_plain_effects else None  # type: ignore[attr-defined]
-    by_key = getattr(kind, "partition", None) is SequentialModel.partition
+    by_key = splits_by_key(model)
     init_part = getattr(model, "init_part", None) if per_key else None
-    return _search.parts(operations, model, effect, init_part, per_key, by_key, spend)  # type: ignore[no-any-return]
+    return _search.parts(operations, model, effect, init_part, per_key, by_key, spend, contract)  # type: ignore[no-any-return]
 
 
 def _probe(part: Any, work: int) -> SearchStatus:
@@ -69,5 +72,6 @@ ENGINE = SearchEngine(
         depth_first=methodcaller("search", 0),
         possible_states=methodcaller("search", 1),
         lookahead_search=methodcaller("search", 2),
+        timely_search=methodcaller("search", 3),
     ),
 )

@@ -1,9 +1,8 @@
 """Operations, and the interface of a model: its required methods and its optional hints.
 
-A model's `step` may use an operation's `f`, `argument`, `result` and whether it crashed. It must not use its times,
-process or key (`partition` may use the key). Operations that are equal in those four fields form one class. The search
-calls the model once for each class and state, and caches the result. Put anything else that matters into the argument,
-such as the holder of a lock or the session that owns a znode.
+Operations that are equal in `f`, `argument`, `result` and whether they crashed form one class. The search calls the
+model once for each class and state, and caches the result. A built-in model's `step` must use no other field. A user's
+may also read the times, the process and the key, which then divide the classes further (see `contract`).
 
 Hints are optional methods of the model that make the search faster. The search raises ValueError as soon as a
 transition shows that a hint is wrong.
@@ -19,6 +18,8 @@ transition shows that a hint is wrong.
         milliseconds (see `paced`), which raises `Exhausted` at the time limit.
     has_small_states: bool
         Whether the compiled search of an easy part is faster than `near_linear`. In a long history it is tried first.
+    has_state_sets: bool
+        Whether each state is a tuple of possible states, which a read-only operation may narrow.
 """
 
 from array import array
@@ -38,9 +39,8 @@ class Operation(NamedTuple):
 
     call, ret: its interval, as integers in any unit. `ret` is None if it crashed (its outcome is indeterminate).
     f, argument, result: the function's name, its argument and its result. All must be hashable.
-    process: the client. It is used only in explanations.
-    key: the object that it addresses, if there are several of one kind. By default the model partitions by it. The key
-        is not part of the operation's class, so all keys share the cached transitions.
+    process: the client.
+    key: the object that it addresses, if there are several of one kind. By default the model partitions by it.
     """
 
     call: int
@@ -158,6 +158,10 @@ class Inconsistent:
     """The result of `step` for an operation that is illegal in a state, with the reason."""
 
     reason: str
+
+
+class ModelError(ValueError, TypeError):
+    """A user's model has broken its contract. The message says how, and what to change."""
 
 
 class Model(Protocol):

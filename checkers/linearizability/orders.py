@@ -12,9 +12,10 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.budget import Exhausted, Spend
 from fencepost.checkers.linearizability.check import search_engine
+from fencepost.checkers.linearizability.contract import Contract, not_deterministic
 from fencepost.checkers.linearizability.counterexample import Counterexample
-from fencepost.checkers.linearizability.models.base import SequentialModel
-from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
+from fencepost.checkers.linearizability.models.base import SequentialModel, initial_state
+from fencepost.checkers.linearizability.operation import NEVER, Inconsistent, Model, Operation
 from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus
 
 #: The function of an operation that no state allows. A search that reaches it has ordered all before it.
@@ -35,14 +36,18 @@ class LegalOrder:
 
 
 class PartModel(SequentialModel):
-    """A model for the operations of one part, which begins in that part's initial state."""
+    """A model for the operations of one part, which begins in that part's initial state.
 
-    def __init__(self, model: Model, part: Hashable) -> None:
-        self._model, self._part = model, part
+    history: for a user's model, the operations of all parts, which its `Contract` needs.
+    """
+
+    def __init__(self, model: Model, part: Hashable, history: Sequence[Operation] = ()) -> None:
+        self._model, self._part, self.history = model, part, history
         self.name = model.name
+        self.has_state_sets = getattr(model, "has_state_sets", False)
 
     def init(self) -> Any:
-        return self._model.init_part(self._part) if hasattr(self._model, "init_part") else self._model.init()
+        return initial_state(self._model, self._part)
 
     def step(self, state: Any, operation: Operation) -> Any:
         return Inconsistent(_END) if operation.f is _END else self._model.step(state, operation)
@@ -57,7 +62,8 @@ class PartModel(SequentialModel):
         """Yield the state after each step of a legal order."""
         for operation in steps:
             state = self.step(state, operation)
-            assert not isinstance(state, Inconsistent), f"{self.name}.step is not deterministic"
+            if isinstance(state, Inconsistent):
+                raise not_deterministic(self, operation)
             yield state
 
 
@@ -103,6 +109,8 @@ def _complete(operations: Sequence[Operation], model: PartModel, spend: Spend) -
     """Return an order of all operations that have returned, or None if none is found."""
     returns = [operation.ret for operation in operations if operation.ret is not None]
     time = max([*returns, *(operation.call for operation in operations)], default=0) + 1
+    if time >= NEVER:
+        return None
     ends = _furthest([*operations, Operation(time, time, _END)], model, len(returns), spend)
     return ends[0] if ends and ends[0].failing.f is _END else None
 
@@ -110,16 +118,25 @@ def _complete(operations: Sequence[Operation], model: PartModel, spend: Spend) -
 def _furthest(operations: Sequence[Operation], model: PartModel, goal: int, spend: Spend) -> list[_DeadEnd]:
     """Return where a depth-first search ends, once it has tried everything or has passed `goal` returns."""
     engine = search_engine("auto")
-    depth_first = next(way for way in engine.strategies if not way.only_refutes and not way.min_concurrency)
-    with suppress(Exhausted):
-        (part,) = engine.parts(operations, model, False, spend)
-        search = depth_first.begin(part)
+    contract = Contract(model, model.history) if model.history else None
+
+    def search_in_turns() -> list[_DeadEnd]:
+        (part,) = engine.parts(operations, model, False, spend, contract)
+        ways = [way for way in engine.strategies if not way.only_refutes and not way.min_concurrency]
+        searches = [way.begin(part) for way in ways if way.suits(part)]
         for _ in range(0, _WORK + _WORK_PER_OPERATION * len(operations), engine.slice_work):
-            spend(0)
-            if (progress := search.advance(engine.slice_work)) is SearchStatus.ACCEPTED:
-                break
-            if progress is SearchStatus.REJECTED or search.placed >= goal:
-                return list(_dead_ends(search.failure_point(), operations))
+            for search in list(searches):
+                spend(0)
+                if (progress := search.advance(engine.slice_work)) is SearchStatus.ACCEPTED:
+                    return []
+                if progress is SearchStatus.REJECTED or search.placed >= goal:
+                    return list(_dead_ends(search.failure_point(), operations))
+                if progress is SearchStatus.GAVE_UP:
+                    searches.remove(search)
+        return []
+
+    with suppress(Exhausted):
+        return search_in_turns() if contract is None else contract.run(search_in_turns)
     return []
 
 

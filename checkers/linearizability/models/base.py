@@ -56,6 +56,16 @@ class SequentialModel:
         return operation.key  # type: ignore[no-any-return]
 
 
+def splits_by_key(model: object) -> bool:
+    """Return whether the model has the default `partition`."""
+    return getattr(getattr(model, "partition", None), "__func__", None) is SequentialModel.partition
+
+
+def initial_state(model: Any, part: Hashable) -> Any:
+    """Return the state in which one part begins."""
+    return model.init_part(part) if hasattr(model, "init_part") else model.init()
+
+
 def unknown_function(operation: Operation, model: str) -> Inconsistent:
     """Reject an operation that the model does not have. A `Reader` normally rejects such a history earlier."""
     return Inconsistent(f"an operation {operation.f!r}, which {model} does not have")

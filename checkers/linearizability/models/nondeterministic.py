@@ -1,7 +1,7 @@
 """Linearizability models of nondeterministic objects, whose `step` returns all possible next states.
 
-The wrapper tracks the set of possible states, which the search treats as one state (the subset construction). No
-operation is read-only here: a read that returned 3 removes all other states from the set, and so changes it.
+The wrapper tracks the set of possible states, which the search treats as one state (the subset construction). A
+read-only operation may still narrow the set: a read that returned 3 removes all other states.
 
 One example is a log whose producers retry without idempotence, so that an append may be written twice:
     append("a"), read(0) -> "a", read(1) -> "a"                            valid: written twice
@@ -11,20 +11,37 @@ One example is a log whose producers retry without idempotence, so that an appen
 """
 
 from collections.abc import Hashable, Iterable
-from dataclasses import dataclass, replace
-from typing import Any, Protocol
+from dataclasses import dataclass, field, replace
+from itertools import repeat
+from typing import Any, ClassVar, Protocol, cast
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.log import KINDS as LOG_KINDS
 from fencepost.checkers.linearizability.models.log import Log
 from fencepost.checkers.linearizability.models.reading import exchange, hashable
-from fencepost.checkers.linearizability.operation import Inconsistent, Operation
+from fencepost.checkers.linearizability.operation import Inconsistent, ModelError, Operation
 from fencepost.histories.foreign.names import ResultMeaning
+
+#: The optional members of a model that a specification has with the same meaning.
+_FORWARDED = (
+    "partition",
+    "readonly",
+    "overwrites",
+    "tells",
+    "near_linear",
+    "has_small_states",
+    "describe_operation",
+    "extra_fields",
+    "raw_values",
+)
+#: Those that deal with states or models.
+_ADAPTED = ("init_part", "as_whole", "describe_state")
+_NO_NEXT_STATE = Inconsistent("the model has no next state for it")
 
 
 class Choice(Protocol):
-    """A nondeterministic specification."""
+    """A nondeterministic specification. It may have any optional method of a model, each about a single state."""
 
     @property
     def name(self) -> str:
@@ -37,11 +54,22 @@ class Choice(Protocol):
         """Return the possible next states, or an `Inconsistent` if there are none. Must be a pure function."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Nondeterministic(SequentialModel):
     """Turns a `Choice` into a model. Its state is the tuple of possible states, sorted by their repr."""
 
     choice: Choice
+    _has_readonly: bool = field(init=False, repr=False, compare=False)
+    has_state_sets: ClassVar[bool] = True
+
+    def __post_init__(self) -> None:
+        # The search asks which members a model has, so the wrapper gets only those that the specification has.
+        members = {name: getattr(self.choice, name) for name in _FORWARDED if hasattr(self.choice, name)}
+        members |= {name: getattr(self, f"_{name}") for name in _ADAPTED if hasattr(self.choice, name)}
+        for name, member in members.items():
+            if getattr(type(self), name, None) is getattr(SequentialModel, name, None):  # a subclass may have its own
+                object.__setattr__(self, name, member)
+        object.__setattr__(self, "_has_readonly", "readonly" in members)
 
     @property
     def name(self) -> str:
@@ -52,19 +80,58 @@ class Nondeterministic(SequentialModel):
 
     def step(self, state: Any, operation: Operation) -> Step:
         """The operation is illegal only if it is illegal in every possible state."""
-        after: list[Any] = []
+        if len(state) == 1 and not operation.crashed:  # the usual case, which needs no merging
+            stepped = self.choice.step(state[0], operation)
+            if type(stepped) is list:
+                if not stepped:
+                    return _NO_NEXT_STATE
+                if len(stepped) == 1 and stepped[0] is state[0]:
+                    return state
+                if len(stepped) == 1 and not self._has_readonly:
+                    return (stepped[0],)
+            return stepped if isinstance(stepped, Inconsistent) else self._merged(state, operation, [stepped])
+        return self._merged(state, operation, map(self.choice.step, state, repeat(operation)))
+
+    def _merged(self, state: tuple[Any, ...], operation: Operation, outcomes: Iterable[Any]) -> Step:
+        """Return the set of next states, given the specification's outcome in each possible state."""
+        after: dict[Any, None] = {}
         reasons: dict[str, None] = {}
-        for possible in state:
-            stepped = self.choice.step(possible, operation)
+        is_readonly = self._has_readonly and self.readonly(operation)
+        for position, stepped in enumerate(outcomes):
             if isinstance(stepped, Inconsistent):
                 reasons[stepped.reason] = None
-            else:
-                after.extend(stepped)
-        return _canonical(after) if after else Inconsistent(" and, if not, ".join(reasons))
+                continue
+            if stepped is None or isinstance(stepped, int):
+                raise ModelError(
+                    f"model {self.name}: `step` returned {stepped!r} for {operation.words():.80}; return a list of the "
+                    "next states, or Inconsistent(reason) to reject an operation"
+                )
+            for following in stepped:
+                if following is False:  # it equals 0, and must stay visible to the checks of `contract`
+                    after.pop(0, None)
+                after[following] = None
+                if is_readonly and following != state[position]:
+                    raise ModelError(
+                        f"model {self.name} calls {operation.words()} readonly, but in state {state[position]!r} it "
+                        f"changes the state to {following!r}"
+                    )
+        if not after:
+            return Inconsistent(" and, if not, ".join(reasons)) if reasons else _NO_NEXT_STATE
+        if operation.crashed and not self.overwrites(operation):
+            # The search also tries the order without it. Keeping those states would double the set at each timeout.
+            for possible in state:
+                after.pop(possible, None)
+        return _canonical(after) if len(after) > 1 else tuple(after) or state
 
-    def tells(self, operation: Operation) -> bool:
-        """Use the specification's `tells` if it has one."""
-        return bool(getattr(self.choice, "tells", super(Nondeterministic, self).tells)(operation))
+    def _init_part(self, part: Hashable) -> Hashable:
+        return _canonical(cast(Any, self.choice).init_part(part))
+
+    def _as_whole(self) -> Any:
+        whole = cast(Any, self.choice).as_whole()
+        return whole if isinstance(whole, Nondeterministic) else Nondeterministic(whole)
+
+    def _describe_state(self, state: tuple[Any, ...]) -> str:
+        return " or ".join(str(cast(Any, self.choice).describe_state(possible)) for possible in state)
 
 
 def _canonical(states: Iterable[Any]) -> tuple[Any, ...]:

@@ -1,4 +1,5 @@
-/* The depth-first search (../pure/depth_first.py) and its lookahead variant (../pure/lookahead_search.py).
+/* The depth-first search (../pure/depth_first.py) and its variants (../pure/lookahead_search.py and
+ * ../pure/timely_search.py).
  *
  * The stack holds configurations that are not tried yet. It also holds configurations marked `rest`, of which only
  * the first move was tried. Their other moves are generated on backtracking, which is rare in a valid history. */
@@ -13,6 +14,7 @@
 #define EQUALLY 4
 #define ODDS 4
 #define BEHIND 3
+#define MOST_LATE 2 /* as in ../pure/timely_search.py */
 
 static int push(Search *search, const Configuration *one) {
     return pool_add(&search->stack, &search->moves.layout, one) ? 0 : FAILED;
@@ -27,7 +29,7 @@ static int settle(Search *search, Configuration *one) {
         int slot = moves->part->pendings[window->returning].slot;
         if (!mask_has(done_of(one), slot)) break;
         mask_drop(done_of(one), slot);
-        one->idle = 0;
+        one->idle = one->crashed_here = 0;
         one->entered = 1;
         window_advance(moves);
         if (moves_enter(moves, one, window->fresh) < 0) return FAILED;
@@ -73,7 +75,8 @@ static int remember(Search *search, const Configuration *one) {
     if (added <= 0 || !one->entered) return added;
     if (search->kind == LOOKAHEAD_SEARCH) keep(search, one);
     if (one->place < search->placed) return added;
-    if (one->place > search->placed) {
+    if (one->place > search->placed || search->is_furthest_stale) {
+        search->is_furthest_stale = 0;
         search->placed = one->place;
         search->furthest.count = 0;
     }
@@ -113,7 +116,9 @@ static int push_moves(Search *search, const Configuration *one, size_t from) {
  * moves. */
 static int push_first(Search *search, Configuration *one) {
     Moves *moves = &search->moves;
-    if (search->lookahead.tries) return push_moves(search, one, 0);
+    /* The order of the pure operations changes on backtracking, so a move of theirs is not the first one twice. */
+    int may_narrow = moves->part->memo->has_state_sets && moves->window.pure_count;
+    if (search->lookahead.tries || may_narrow) return push_moves(search, one, 0);
     if (moves_successors(moves, one, 1) < 0) return FAILED;
     if (!moves->found.count) return 0;
     Configuration *first = pool_at(&moves->found, &moves->layout, 0);
@@ -121,6 +126,19 @@ static int push_first(Search *search, Configuration *one) {
     one->rest = 1;
     if (push(search, one) < 0) return FAILED;
     return search->kind == LOOKAHEAD_SEARCH && lookahead_is_hopeless(search, one->state, first) ? 0 : push(search, first);
+}
+
+/* Keep the linearization of a user's model, which is replayed. Return ACCEPTED. */
+static int keep_order(Moves *moves, const Configuration *one) {
+    Part *part = moves->part;
+    if (!part->memo->contract) return ACCEPTED;
+    Py_XSETREF(part->order, PyList_New(0));
+    for (uint32_t at = one->path; part->order && at; at = moves->paths.steps[at].before) {
+        PyObject *operation = PySequence_GetItem((PyObject *)part, moves->paths.steps[at].step);
+        if (!operation || PyList_Append(part->order, operation) < 0) Py_CLEAR(part->order);
+        Py_XDECREF(operation);
+    }
+    return !part->order || PyList_Reverse(part->order) < 0 ? FAILED : ACCEPTED;
 }
 
 /* Pop a configuration and expand it. Return ACCEPTED or RUNNING. */
@@ -134,7 +152,7 @@ static int step(Search *search) {
         return push_moves(search, one, 1) < 0 ? FAILED : RUNNING;
     }
     if (settle(search, one) < 0) return FAILED;
-    if (moves->window.returning < 0) return ACCEPTED;
+    if (moves->window.returning < 0) return keep_order(moves, one);
     int added = remember(search, one);
     if (added < 0 || (added && push_first(search, one) < 0)) return FAILED;
     return RUNNING;
@@ -149,10 +167,21 @@ static int start(Search *search) {
     return search->kind == LOOKAHEAD_SEARCH ? begin_keeping(search) : 0;
 }
 
+/* Start the timely search again with a higher limit. Return RUNNING or GAVE_UP. */
+static int allow_later(Search *search) {
+    if (search->moves.late_limit == MOST_LATE) return GAVE_UP;
+    search->moves.late_limit++;
+    search->is_furthest_stale = 1;
+    tried_clear(&search->tried);
+    window_retreat(&search->moves, 0);
+    return start(search) < 0 ? FAILED : RUNNING;
+}
+
 /* Handle an empty stack, or a lookahead search that is out of patience. Return REJECTED, GAVE_UP, or RUNNING after a
  * restart from a checkpoint. */
 static int end(Search *search) {
     Lookahead *lookahead = &search->lookahead;
+    if (search->kind == TIMELY_SEARCH) return allow_later(search);
     if (search->kind != LOOKAHEAD_SEARCH) return REJECTED;
     if (!lookahead->has_left || lookahead->tries == TRIES) return GAVE_UP;
     int32_t blocks = 1 << lookahead->tries / EQUALLY, number = lookahead->reached / SPAN + 1 - blocks;

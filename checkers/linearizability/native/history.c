@@ -80,7 +80,7 @@ static int read_operation(History *history, Py_ssize_t place, PyObject **fields)
                          Py_TYPE(operation)->tp_name);
             return FAILED;
         }
-        for (int i = F; i < FIELDS; i++) fields[i] = PyTuple_GET_ITEM(operation, i);
+        for (int i = 0; i < FIELDS; i++) fields[i] = PyTuple_GET_ITEM(operation, i);
         call = PyTuple_GET_ITEM(operation, CALL);
         ret = PyTuple_GET_ITEM(operation, RET);
     }
@@ -98,11 +98,29 @@ PyObject *operation_at(History *history, Py_ssize_t place) {
 
 /* --- classes and parts -------------------------------------------------------------------------------------------- */
 
-/* Return whether the operation is in the class: equal in f, argument, result and whether it crashed. */
-static int is_of_class(const Memo *memo, int class_id, PyObject **fields, int crashed) {
-    PyObject *sample = PyList_GET_ITEM(memo->samples, class_id);
+static inline int is_in_class_key(const History *history, int field) {
+    return (field >= F && field <= RESULT) || history->joined >> field & 1;
+}
+
+/* Return a hash of a field, or -1. The `__hash__` of a struct is written in Python, and would take most of the time. */
+static Py_hash_t hash_of_field(PyObject *field) {
+    if (!PyDict_Check(field) || Py_TYPE(field)->tp_hash == PyObject_HashNotImplemented) return PyObject_Hash(field);
+    uint64_t sum = 0;
+    PyObject *name, *value;
+    for (Py_ssize_t at = 0; PyDict_Next(field, &at, &name, &value);) {
+        if (!PyLong_Check(value) && !PyUnicode_Check(value) && !PyFloat_Check(value) && value != Py_None)
+            return PyObject_Hash(field);
+        sum += mix(mix((uint64_t)PyObject_Hash(name)) ^ (uint64_t)PyObject_Hash(value));
+    }
+    return (Py_hash_t)(sum & PY_SSIZE_T_MAX);
+}
+
+/* Return whether the operation is in the class: equal in the fields of its key, and in whether it crashed. */
+static int is_of_class(const History *history, int class_id, PyObject **fields, int crashed) {
+    PyObject *sample = PyList_GET_ITEM(history->memo->samples, class_id);
     int is_equal = (PyTuple_GET_ITEM(sample, RET) == Py_None) == crashed;
-    for (int i = F; i <= RESULT && is_equal > 0; i++) {
+    for (int i = 0; i < FIELDS && is_equal > 0; i++) {
+        if (!is_in_class_key(history, i)) continue;
         PyObject *other = PyTuple_GET_ITEM(sample, i);
         is_equal = other == fields[i] ? 1 : PyObject_RichCompareBool(other, fields[i], Py_EQ);
     }
@@ -133,8 +151,9 @@ static int class_of(History *history, Py_ssize_t place, PyObject **fields) {
     Memo *memo = history->memo;
     int crashed = history->ret[place] == NEVER;
     uint64_t hash = (uint64_t)crashed;
-    for (int i = F; i <= RESULT; i++) {
-        Py_hash_t own = PyObject_Hash(fields[i]);
+    for (int i = 0; i < FIELDS; i++) {
+        if (!is_in_class_key(history, i)) continue;
+        Py_hash_t own = hash_of_field(fields[i]);
         if (own == -1) return FAILED;
         hash = mix(hash ^ (uint64_t)own);
     }
@@ -143,10 +162,11 @@ static int class_of(History *history, Py_ssize_t place, PyObject **fields) {
     for (; history->classes[at]; at = (at + 1) & (history->class_places - 1)) {
         int number = history->classes[at] - 1;
         if (memo->classes[number].hash != hash) continue;
-        int is_same = is_of_class(memo, number, fields, crashed);
+        int is_same = is_of_class(history, number, fields, crashed);
         if (is_same) return is_same < 0 ? FAILED : number;
     }
     PyObject *operation = operation_at(history, place);
+    if (operation && history->view) Py_SETREF(operation, PyObject_CallOneArg(history->view, operation));
     int number = operation ? memo_add_class(memo, operation, hash) : FAILED;
     Py_XDECREF(operation);
     if (number >= 0) history->classes[at] = number + 1;
@@ -155,7 +175,8 @@ static int class_of(History *history, Py_ssize_t place, PyObject **fields) {
 
 static int part_of(History *history, Py_ssize_t place, PyObject *key) {
     Class *class = &history->memo->classes[history->class_of[place]];
-    if (class->key == key) return class->part;
+    /* A user's `partition` may read any field. */
+    if (class->key == key && (history->by_key || !history->contract)) return class->part;
     PyObject *operation = history->by_key ? NULL : operation_at(history, place);
     PyObject *part = history->by_key ? Py_NewRef(key) : operation ? PyObject_CallOneArg(history->partition, operation) : NULL;
     Py_XDECREF(operation);
@@ -196,10 +217,18 @@ int classify(History *history) {
 
 /* --- setup and cleanup -------------------------------------------------------------------------------------------- */
 
+static int open_contract(History *history) {
+    history->view = PyObject_GetAttrString(history->contract, "view");
+    PyObject *joined = history->view ? PyObject_GetAttrString(history->contract, "joined") : NULL;
+    if (joined) history->joined = PyLong_AsLong(joined);
+    Py_XDECREF(joined);
+    return PyErr_Occurred() ? FAILED : 0;
+}
+
 int open_history(History *history, PyObject *operations) {
-    history->memo = memo_new(history->state, history->model, history->effect);
-    if (!history->memo) return FAILED;
-    if (PyObject_IsInstance(operations, history->state->columns)) {
+    history->memo = memo_new(history->state, history->model, history->effect, history->contract);
+    if (!history->memo || (history->contract && open_contract(history) < 0)) return FAILED;
+    if (!history->contract && PyObject_IsInstance(operations, history->state->columns)) {
         if (open_columns(history, operations) < 0) return FAILED;
     } else {
         history->operations = PySequence_Tuple(operations);
@@ -235,6 +264,7 @@ void close_history(History *history) {
     Py_XDECREF(history->part_numbers);
     Py_XDECREF(history->parts);
     Py_XDECREF(history->partition);
+    Py_XDECREF(history->view);
     PyMem_Free(history->call);
     PyMem_Free(history->ret);
     PyMem_Free(history->class_of);

@@ -2,6 +2,7 @@
 #include "search.h"
 
 #define FIRST_PLACES 256
+#define MOST_STATE_LEVELS 32
 
 static int grow(Memo *memo) {
     size_t places = memo->places ? 4 * memo->places : FIRST_PLACES;
@@ -41,13 +42,53 @@ int32_t number_in(PyObject *numbers, PyObject *values, PyObject *value) {
 
 static int32_t number_of(Memo *memo, PyObject *state) { return number_in(memo->states, memo->values, state); }
 
+/* Return whether a state is certainly hashable, and cannot be changed in place. */
+static int is_immutable(const Memo *memo, PyObject *state, int levels) {
+    if (PyLong_Check(state) || PyUnicode_Check(state) || state == Py_None || PyFloat_Check(state)) return 1;
+    int holds = levels > 0;
+    if (PyTuple_Check(state)) {
+        for (Py_ssize_t i = 0; holds && i < PyTuple_GET_SIZE(state); i++)
+            holds = is_immutable(memo, PyTuple_GET_ITEM(state, i), levels - 1);
+        return holds;
+    }
+    if (!PyFrozenSet_CheckExact(state)) return PySet_Contains(memo->immutable_types, (PyObject *)Py_TYPE(state)) > 0;
+    PyObject *elements = PySequence_Tuple(state);
+    if (!elements) PyErr_Clear();
+    holds = elements && is_immutable(memo, elements, levels);
+    Py_XDECREF(elements);
+    return holds;
+}
+
+/* Return whether the result of `step` is a bool or a (bool, state), as in Go, or is a set of states with one. */
+static int may_be_rejection(PyObject *after, int is_set) {
+    if (!PyTuple_CheckExact(after)) return PyBool_Check(after);
+    for (Py_ssize_t i = 0; is_set && i < PyTuple_GET_SIZE(after); i++)
+        if (may_be_rejection(PyTuple_GET_ITEM(after, i), 0)) return 1;
+    return PyTuple_GET_SIZE(after) == 2 && PyBool_Check(PyTuple_GET_ITEM(after, 0));
+}
+
+/* A user's `step` is called directly until one of its states needs the contract's checks. Return whether this one is
+ * the first that does. */
+static int starts_checking(Memo *memo, PyObject *state) {
+    if (!memo->contract || memo->step == memo->checked_step) return 0;
+    if (is_immutable(memo, state, MOST_STATE_LEVELS) && !may_be_rejection(state, memo->has_state_sets)) return 0;
+    Py_SETREF(memo->step, Py_NewRef(memo->checked_step));
+    return 1;
+}
+
+/* Return an attribute, or NULL if there is none. After an earlier error it does nothing. */
+static PyObject *optional(PyObject *owner, const char *name) {
+    return !owner || PyErr_Occurred() || !PyObject_HasAttrString(owner, name) ? NULL : PyObject_GetAttrString(owner, name);
+}
+
 int32_t memo_initial(Memo *memo, PyObject *state) {
+    if (state) starts_checking(memo, state);
     int32_t number = state ? number_of(memo, state) : FAILED;
     Py_XDECREF(state);
     return number;
 }
 
-Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect) {
+Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyObject *contract) {
     Memo *memo = PyMem_Calloc(1, sizeof *memo);
     if (!memo) return (Memo *)PyErr_NoMemory();
     memo->references = 1;
@@ -55,10 +96,20 @@ Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect) {
     memo->model = Py_NewRef(model);
     memo->effect = effect == Py_None ? NULL : Py_NewRef(effect);
     memo->step = PyObject_GetAttrString(model, "step");
+    memo->contract = Py_XNewRef(contract);
+    memo->checked_step = optional(contract, "checked_step");
+    memo->immutable_types = optional(contract, "immutable_types");
+    if (!memo->effect) {
+        memo->readonly = optional(model, "readonly");
+        memo->overwrites = optional(model, "overwrites");
+        PyObject *has_state_sets = optional(model, "has_state_sets");
+        memo->has_state_sets = has_state_sets == Py_True;
+        Py_XDECREF(has_state_sets);
+    }
     memo->states = PyDict_New();
     memo->values = PyList_New(0);
     memo->samples = PyList_New(0);
-    if (memo->step && memo->states && memo->values && memo->samples && grow(memo) >= 0) {
+    if (!PyErr_Occurred() && grow(memo) >= 0) {
         memo->initial = memo_initial(memo, PyObject_CallMethod(model, "init", NULL));
         if (memo->initial != FAILED) return memo;
     }
@@ -69,7 +120,8 @@ Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect) {
 void memo_release(Memo *memo) {
     if (!memo || --memo->references) return;
     for (int i = 0; i < memo->class_count; i++) Py_XDECREF(memo->classes[i].amount);
-    PyObject *held[] = {memo->model, memo->step, memo->effect, memo->states, memo->values, memo->samples};
+    PyObject *held[] = {memo->model, memo->step, memo->effect, memo->states, memo->values, memo->samples,
+                        memo->readonly, memo->overwrites, memo->contract, memo->checked_step, memo->immutable_types};
     for (size_t i = 0; i < sizeof held / sizeof *held; i++) Py_XDECREF(held[i]);
     PyMem_Free(memo->classes);
     PyMem_Free(memo->keys);
@@ -89,16 +141,21 @@ static int32_t refuse_hint(Memo *memo, int32_t state, int32_t class_id) {
 }
 
 static int32_t ask(Memo *memo, int32_t state, int32_t class_id) {
-    PyObject *after = PyObject_CallFunctionObjArgs(
-        memo->step, PyList_GET_ITEM(memo->values, state), PyList_GET_ITEM(memo->samples, class_id), NULL);
+    PyObject *before = PyList_GET_ITEM(memo->values, state);
+    PyObject *arguments[] = {NULL, before, PyList_GET_ITEM(memo->samples, class_id)};
+    PyObject *after = PyObject_Vectorcall(memo->step, arguments + 1, 2 | PY_VECTORCALL_ARGUMENTS_OFFSET, NULL);
     if (!after) return FAILED;
-    memo->asked++;
     int is_refusal = PyObject_TypeCheck(after, (PyTypeObject *)memo->module->inconsistent);
-    int32_t number = is_refusal ? REFUSED : number_of(memo, after);
+    if (!is_refusal && after != before && starts_checking(memo, after)) {
+        Py_DECREF(after);
+        return ask(memo, state, class_id);
+    }
+    memo->asked += memo->has_state_sets && PyTuple_Check(before) ? (uint64_t)PyTuple_GET_SIZE(before) : 1;
+    int32_t number = is_refusal ? REFUSED : after == before ? state : number_of(memo, after);
     Py_DECREF(after);
     const Class *class = &memo->classes[class_id];
     int agrees = (class->target == REFUSED || number == class->target)
-                 && (!class->pure || number == REFUSED || number == state);
+                 && (!class->pure || memo->has_state_sets || number == REFUSED || number == state);
     return number == FAILED || agrees ? number : refuse_hint(memo, state, class_id);
 }
 
@@ -156,15 +213,10 @@ static int read_effect(Memo *memo, Class *class, PyObject *operation) {
 }
 
 /* Return the value of a hint for the operation, or 0 if the model does not have that hint. */
-static int holds(Memo *memo, const char *hint, PyObject *operation) {
-    PyObject *method = PyObject_GetAttrString(memo->model, hint);
-    if (!method && PyErr_ExceptionMatches(PyExc_AttributeError)) {
-        PyErr_Clear();
-        return 0;
-    }
-    PyObject *answer = method ? PyObject_CallOneArg(method, operation) : NULL;
+static int holds(PyObject *hint, PyObject *operation) {
+    if (!hint) return 0;
+    PyObject *answer = PyObject_CallOneArg(hint, operation);
     int is_true = answer ? PyObject_IsTrue(answer) : FAILED;
-    Py_XDECREF(method);
     Py_XDECREF(answer);
     return is_true;
 }
@@ -186,8 +238,8 @@ int memo_add_class(Memo *memo, PyObject *operation, uint64_t hash) {
     if (memo->effect) {
         if (read_effect(memo, &class, operation) < 0) return FAILED;
     } else {
-        int is_pure = holds(memo, "readonly", operation);
-        is_blind = is_pure < 0 ? FAILED : holds(memo, "overwrites", operation);
+        int is_pure = holds(memo->readonly, operation);
+        is_blind = is_pure < 0 ? FAILED : holds(memo->overwrites, operation);
         if (is_blind < 0) return FAILED;
         class.pure = (char)is_pure;
     }

@@ -5,7 +5,7 @@
 
 #include <structmember.h>
 
-#define INTERFACE 9 /* as in ../compiled.py */
+#define INTERFACE 10 /* as in ../compiled.py */
 
 /* --- advancing ----------------------------------------------------------------------------------------------------- */
 
@@ -20,9 +20,9 @@ static PyObject *search_advance(Search *search, PyObject *work) {
         return NULL;
     }
     search->busy = 1;
-    search->allowed = search->spent + (uint64_t)more;
+    search->allowed += (uint64_t)more; /* work beyond one slice is taken from the next ones */
     static int (*const advance[])(Search *) = {
-        depth_first_advance, possible_states_advance, depth_first_advance};
+        depth_first_advance, possible_states_advance, depth_first_advance, depth_first_advance};
     int progress = advance[search->kind](search);
     if (progress < 0) return NULL; /* the search stays busy, because it cannot resume from a half-finished move */
     search->busy = 0;
@@ -36,6 +36,7 @@ static void part_free(Part *part) {
     PyTypeObject *type = Py_TYPE(part);
     Py_XDECREF(part->key);
     Py_XDECREF(part->history);
+    Py_XDECREF(part->order);
     memo_release(part->memo);
     PyMem_Free(part->members);
     PyMem_Free(part->pendings);
@@ -57,6 +58,7 @@ static Search *new_search(Part *part, PyTypeObject *type, Kind kind) {
     if (!search) return NULL;
     memset((char *)search + sizeof(PyObject), 0, sizeof *search - sizeof(PyObject));
     search->kind = kind;
+    search->moves.late_limit = kind == TIMELY_SEARCH ? 0 : INT_MAX;
     Py_INCREF(part);
     if (moves_begin(&search->moves, part) < 0) Py_CLEAR(search);
     return search;
@@ -96,6 +98,8 @@ static PyMemberDef part_members[] = {
     {"key", T_OBJECT, offsetof(Part, key), READONLY, "The name of the part."},
     {"size", T_INT, offsetof(Part, size), READONLY, "The number of operations."},
     {"width", T_INT, offsetof(Part, most_pending), READONLY, "How many operations may be pending at a time."},
+    {"crashed_count", T_INT, offsetof(Part, crashed_bits), READONLY, "The number of crashed updates."},
+    {"order", T_OBJECT, offsetof(Part, order), READONLY, "For a user's model, the linearization that was found."},
     {"explored", T_INT, offsetof(Part, explored), READONLY, "How many configurations the probe explored."},
     {NULL, 0, 0, 0, NULL},
 };
@@ -230,7 +234,7 @@ static int module_clear(PyObject *module) {
 }
 
 static PyMethodDef module_methods[] = {
-    {"parts", prepare, METH_VARARGS, "parts(operations, model, effect, init_part, per_key, by_key, spend) -> list of Part"},
+    {"parts", prepare, METH_VARARGS, "parts(operations, model, effect, init_part, per_key, by_key, spend, contract) -> list of Part"},
     {NULL, NULL, 0, NULL},
 };
 

@@ -2,6 +2,8 @@
  * (../pure/expansion.py). */
 #include "search.h"
 
+#define TIMELY_EVENTS 6 /* as in ../pure/timely_search.py */
+
 /* --- the window --------------------------------------------------------------------------------------------------- */
 
 static void insert(Moves *moves, const Pending *pending) {
@@ -131,7 +133,7 @@ int moves_enter(Moves *moves, Configuration *one, int32_t from) {
         if (mask_has(done_of(one), pending->slot)) continue;
         int32_t after = memo_next(moves->part->memo, one->state, pending->class_id);
         if (after == FAILED) return FAILED;
-        if (after == REFUSED) continue;
+        if (after != one->state) continue;
         mask_add(done_of(one), pending->slot);
         one->idle = 0;
         if (extend(moves, one, pending->operation) < 0) return FAILED;
@@ -149,6 +151,7 @@ static int add_successor(
     one->idle = (unsigned)idle;
     if (slot >= 0) mask_add(done_of(one), slot);
     else mask_add(crashed_of(one, &moves->layout), bit);
+    if (slot < 0 && one->crashed_here < 3) one->crashed_here++;
     if (extend(moves, one, operation) < 0) return FAILED;
     return state == from->state ? 0 : moves_enter(moves, one, 0);
 }
@@ -168,12 +171,28 @@ static int32_t try(Moves *moves, const Configuration *from, int32_t class_id) {
     return memo_next(memo, from->state, class_id);
 }
 
+/* Return whether even the latest call of this class was long ago. */
+static int is_late(const Moves *moves, const CrashedClass *class, int32_t called) {
+    const Part *part = moves->part;
+    int32_t call = part->pendings[part->crashed_members[class->first + called - 1]].deadline;
+    return moves->window.position - call > (int64_t)TIMELY_EVENTS * part->width;
+}
+
 int moves_successors(Moves *moves, const Configuration *from, int first_only) {
     Part *part = moves->part;
     const Window *window = &moves->window;
     const Word *crashed = from->masks + moves->layout.live;
     moves->found.count = 0;
     part->memo->stamp++;
+    /* A pure operation that is legal but not done narrows a set of states. */
+    for (int32_t i = 0; part->memo->has_state_sets && i < window->pure_count; i++) {
+        const Pending *pending = &window->pure[i];
+        if (mask_has(from->masks, pending->slot)) continue;
+        int32_t after = memo_next(part->memo, from->state, pending->class_id);
+        if (after == REFUSED) continue;
+        if (after == FAILED || add_successor(moves, from, after, pending->slot, -1, pending->operation, 0) < 0)
+            return FAILED;
+    }
     /* Order: the returning operation, then operations that may be illegal later, then blind overwrites. */
     for (int blind = 0; blind < 2; blind++) {
         for (int32_t i = 0; i < window->active_count; i++) {
@@ -186,10 +205,11 @@ int moves_successors(Moves *moves, const Configuration *from, int first_only) {
             if (add_successor(moves, from, after, pending->slot, -1, pending->operation, 0) < 0) return FAILED;
             if (first_only) return 0;
         }
-        for (int32_t i = 0; i < part->crashed_count; i++) {
+        for (int32_t i = 0; i < part->crashed_count && window->called[i]; i++) { /* sorted by their first calls */
             const CrashedClass *class = &part->crashed[i];
             int32_t called = window->called[i], used = used_of(crashed, class, called);
             if (class->blind != blind || used == called || (from->idle && blind)) continue;
+            if (from->crashed_here >= moves->late_limit && is_late(moves, class, called)) continue;
             int32_t after = try(moves, from, class->class_id);
             if (after == FAILED) return FAILED;
             if (after == REFUSED || after == from->state) continue;

@@ -60,17 +60,20 @@ static int follow(Search *search, int32_t from, int slot, int32_t class_id) {
     return 0;
 }
 
-/* Apply all moves until a fixed point is reached. */
+/* Apply all moves until a fixed point is reached, or the slice ends. */
 static int close_moves(Search *search) {
     Possible *possible = &search->possible;
     Window *window = &search->moves.window;
     Part *part = search->moves.part;
     int words = search->moves.layout.live;
     uint64_t asked = part->memo->asked, looks = 0;
-    for (int is_changed = 1; is_changed;) {
+    possible->is_closing = 0;
+    for (int is_changed = 1; is_changed && !possible->is_closing;) {
         is_changed = 0;
         for (int32_t place = 0; place < possible->count && possible->count <= STATES; place++) {
             if (!possible->states[place].is_changed) continue;
+            possible->is_closing = search->spent + ASKING * (part->memo->asked - asked) >= search->allowed;
+            if (possible->is_closing) break;
             possible->states[place].is_changed = 0;
             is_changed = 1;
             for (int32_t i = 0; i < window->pure_count + window->active_count; i++) {
@@ -128,14 +131,15 @@ int possible_states_advance(Search *search) {
     if (!search->begun && place_of(possible, moves->part->initial, moves->layout.live) < 0) return FAILED;
     search->begun = 1;
     while (window->returning >= 0) {
-        open_calls(search);
+        if (search->spent >= search->allowed) return RUNNING;
+        if (!possible->is_closing) open_calls(search);
         if (close_moves(search) < 0) return FAILED;
         if (possible->count > STATES) return GAVE_UP;
+        if (possible->is_closing) return RUNNING;
         keep_done(search, moves->part->pendings[window->returning].slot);
         if (!possible->count) return REFUTED;
         search->placed++;
         window_advance(moves);
-        if (search->spent >= search->allowed) return RUNNING;
     }
     return GAVE_UP;
 }

@@ -145,7 +145,7 @@ static int assign_slots(Part *part, Scratch *scratch) {
         int32_t deadline = part->pendings[event].deadline;
         crashed += deadline < 0;
         fill_pending(part, scratch, event, deadline < 0 ? -1 : free_count ? scratch->slots[--free_count] : part->width++);
-        part->pendings[event].deadline = deadline;
+        part->pendings[event].deadline = deadline < 0 ? i : deadline;
     }
     part->most_pending = part->width + crashed;
     return crashed ? number_crashed(part, scratch, crashed) : 0;
@@ -231,15 +231,16 @@ static int make_parts(History *history, Scratch *scratch, PyObject *made) {
     return result;
 }
 
-/* parts(operations, model, effect, init_part, per_key, by_key, spend) -> list of Part. See `prepare` in
+/* parts(operations, model, effect, init_part, per_key, by_key, spend, contract) -> list of Part. See `prepare` in
  * ../pure/preparation.py.
  *
  * effect: the model's method, if it alone defines the transitions; otherwise None. init_part: the model's method, or
  * None. by_key: the part of an operation depends only on its key. */
 PyObject *prepare(PyObject *module, PyObject *arguments) {
-    PyObject *operations, *model, *effect, *init_part, *spend;
+    PyObject *operations, *model, *effect, *init_part, *spend, *contract;
     int per_key, by_key;
-    if (!PyArg_ParseTuple(arguments, "OOOOppO", &operations, &model, &effect, &init_part, &per_key, &by_key, &spend))
+    if (!PyArg_ParseTuple(arguments, "OOOOppOO", &operations, &model, &effect, &init_part, &per_key, &by_key, &spend,
+                          &contract))
         return NULL;
     History *history = PyMem_Calloc(1, sizeof *history);
     if (!history) return PyErr_NoMemory();
@@ -248,6 +249,7 @@ PyObject *prepare(PyObject *module, PyObject *arguments) {
     history->effect = effect;
     history->init_part = init_part;
     history->spend = spend;
+    history->contract = contract == Py_None ? NULL : contract;
     history->per_key = per_key;
     history->by_key = by_key;
     PyObject *made = PyList_New(0);

@@ -80,6 +80,7 @@ typedef struct {
     const ModuleState *module;
     PyObject *model, *step, *effect; /* `effect` of ../models/effects.py, NULL for other models */
     PyObject *states, *values; /* the number of each state, and the state of each number */
+    PyObject *readonly, *overwrites; /* the model's hints, or NULL */
     PyObject *samples; /* one operation of each class */
     int32_t initial;
     Class *classes;
@@ -87,14 +88,17 @@ typedef struct {
     uint64_t *keys; /* (state << 32 | class) + 1; 0 marks a free slot */
     int32_t *after;
     size_t places, used;
-    uint64_t asked, stamp; /* counts of model calls and of expansions */
+    uint64_t asked, stamp; /* counts of model calls, with one for each state of a set, and of expansions */
+    int has_state_sets; /* see ../operation.py */
+    /* For a user's model, its Contract (../contract.py) and two of that's attributes. Otherwise NULL. */
+    PyObject *contract, *checked_step, *immutable_types;
 } Memo;
 
 #define ASKING 4 /* one model call costs as much work as this many configurations */
 
 /* Return the number of a value. A new value gets the next number. */
 int32_t number_in(PyObject *numbers, PyObject *values, PyObject *value);
-Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect);
+Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyObject *contract);
 void memo_release(Memo *memo);
 /* Return the number of a state, and release the reference to it. Return FAILED for NULL. */
 int32_t memo_initial(Memo *memo, PyObject *state);
@@ -118,7 +122,7 @@ static inline int32_t memo_next(Memo *memo, int32_t state, int32_t class_id) {
 /* --- a part of a history, prepared (prepare.c) ------------------------------------------------------------------- */
 
 typedef struct {
-    int32_t operation, deadline, class_id;
+    int32_t operation, deadline, class_id; /* for a crashed operation, `deadline` is the position of its call */
     int32_t slot; /* for a crashed operation: -1 - the number of its crashed class */
     char blind, pure;
 } Pending;
@@ -143,6 +147,7 @@ typedef struct {
     int32_t width, crashed_bits;
     int most_pending; /* crashed ones included */
     int explored; /* configurations that the probe explored */
+    PyObject *order; /* for a user's model: the linearization that a search has found, as a list of operations */
 } Part;
 
 PyObject *prepare(PyObject *module, PyObject *arguments);
@@ -156,6 +161,7 @@ typedef struct {
     int32_t place;  /* the number of the current return */
     /* entered: it just reached this return; rest: only its first move was tried; idle: IDLE of ../pure/expansion.py */
     unsigned entered : 1, rest : 1, idle : 1;
+    unsigned crashed_here : 2; /* how many crashed operations it has used at this return, up to 3 */
     Word masks[];
 } Configuration;
 
@@ -228,6 +234,7 @@ typedef struct {
     Pool found; /* the successors from the last expansion */
     Configuration *spare; /* scratch space outside all pools */
     size_t fixed_bytes;
+    int late_limit; /* see ../pure/timely_search.py; INT_MAX for the other searches */
 } Moves;
 
 int moves_begin(Moves *moves, Part *part);
@@ -254,6 +261,7 @@ typedef struct {
     Word *masks; /* for each state: the operations that may be linearized there, and those that may be open */
     int32_t *places, place_room; /* the index of each state; -1 for none */
     int32_t count, room, position;
+    int is_closing; /* a slice ended before the fixed point at this return was reached */
 } Possible;
 
 /* --- lookahead (lookahead.c) -------------------------------------------------------------------------------------- */
@@ -289,7 +297,7 @@ typedef struct {
     uint64_t limit, random_state;
 } Lookahead;
 
-typedef enum { DEPTH_FIRST, POSSIBLE_STATES, LOOKAHEAD_SEARCH } Kind;
+typedef enum { DEPTH_FIRST, POSSIBLE_STATES, LOOKAHEAD_SEARCH, TIMELY_SEARCH } Kind;
 
 typedef struct {
     PyObject_HEAD
@@ -300,6 +308,7 @@ typedef struct {
     int32_t placed;
     /* depth first */
     Pool stack, furthest;
+    int is_furthest_stale; /* `furthest` is from before a restart */
     Tried tried;
     Lookahead lookahead;
     /* possible states */

@@ -12,7 +12,7 @@ The window's `place` is the number of its return.
 from collections.abc import Iterator
 
 from fencepost.checkers.linearizability.pure.expansion import IDLE, Configuration, Expansion, new_configuration
-from fencepost.checkers.linearizability.pure.failure_point import failure_point_at
+from fencepost.checkers.linearizability.pure.failure_point import failure_point_at, order_of
 from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.pure.window import Window
 from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus, SteppedSearch, Steps
@@ -34,6 +34,7 @@ class DepthFirst(SteppedSearch):
         self._window = Window(part)
         self._expansion = Expansion(part, self._window)
         self._furthest: list[Configuration] = []
+        self._is_furthest_stale = False  # whether they are from before a restart
         #: (return, state, done mask) -> the masks of crashed operations used. No mask is a subset of another.
         self._tried: dict[tuple[int, int, int], list[int]] = {}
 
@@ -58,9 +59,12 @@ class DepthFirst(SteppedSearch):
             place = window.place
             configuration = self._settle(configuration)
             if window.returning is None:
+                if self._part.transitions.contract is not None:
+                    self._part.order = [self._part.operations[index] for index in order_of(configuration.path)]
                 return SearchStatus.ACCEPTED
             if self._remember(configuration, entered or window.place > place):
                 stack.append((window.place, iter(self._moves(configuration))))
+            self._spent += self._part.transitions.take_work()
             if self._spent >= self._allowed:
                 yield
             entered = False
@@ -96,8 +100,8 @@ class DepthFirst(SteppedSearch):
         tried[:] = [other for other in tried if other & crashed != crashed]
         tried.append(crashed)
         if entered and place >= self.placed:
-            if place > self.placed:
-                self.placed = place
+            if place > self.placed or self._is_furthest_stale:
+                self.placed, self._is_furthest_stale = place, False
                 self._furthest = []
             self._furthest.append(configuration)
         return True

@@ -6,6 +6,7 @@ Three rules prune the moves. None of them loses a linearization:
 
 READ: a pending pure (read-only) operation is linearized as soon as it is legal. It changes nothing, so moving it
 earlier breaks no order. It must be pure in every state: a write of the current value is not, and may be needed later.
+If it narrows a set of possible states, it is an ordinary move.
 
 SYM: of the pending operations of one class, only the one with the earliest deadline is tried. Crashed operations have
 no deadline and come last, in the order of their calls. Two operations of one class can be swapped in any linearization.
@@ -64,17 +65,19 @@ class Expansion:
         """Linearize those of the pure operations that are legal (READ)."""
         state, done, crashed, path = configuration
         for pending in pures:
-            if not done & pending.bit and self._after(state, pending.class_id) != REFUSED:
+            if not done & pending.bit and self._after(state, pending.class_id) == state:
                 done |= pending.bit
                 crashed &= ~IDLE
                 path = (pending.operation, path)
         return new_configuration((state, done, crashed, path))
 
-    def successors(self, configuration: Configuration) -> list[Configuration]:
+    def successors(self, configuration: Configuration, called_since: int = 0) -> list[Configuration]:
         """Return the configurations with one more operation linearized, in the order in which to try them.
 
         The returning operation comes first. Next, by deadline, come operations that may be illegal later. Blind
         overwrites come last, because they are always legal.
+
+        called_since: a class of crashed operations is left out unless it has a call from this position on.
         """
         state, done, crashed, path = configuration
         window = self._window
@@ -83,6 +86,9 @@ class Expansion:
         tried: dict[int, None] = {}
         target = self._transitions.target
         idle, crashed = crashed & IDLE, crashed & ~IDLE
+        for _, bit, class_id, index in window.pure if self._transitions.has_state_sets else ():
+            if not done & bit and (after := self._after(state, class_id)) != REFUSED:
+                found.append(self._moved(state, (after, done | bit, crashed, (index, path))))
         for pending in window.active:
             _, bit, class_id, index = pending
             if done & bit or class_id in tried:
@@ -95,7 +101,7 @@ class Expansion:
                 moves.append(self._moved(state, (after, done | bit, crashed, (index, path))))
         # In the mask, a class of crashed operations has one bit for each member, in the order of their calls.
         for (first_bit, members, class_id), called in zip(self._part.crashed, window.called, strict=True):
-            if not called or class_id in tried:
+            if not called or class_id in tried or self._part.crashed_calls[members[called - 1]] < called_since:
                 continue
             called_bits = (1 << called) - 1
             used = ((crashed >> first_bit) & called_bits).bit_count()

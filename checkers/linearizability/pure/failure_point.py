@@ -30,7 +30,7 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
     frontier_entries = []
     first: list[int] = []
     for configuration in ordered[:MAX_FRONTIER_ENTRIES]:
-        order = _order(configuration.path)
+        order = order_of(configuration.path)
         shared = next(
             (position for position, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
             min(len(first), len(order)),
@@ -67,7 +67,7 @@ def _crashed_used(part: Part, configuration: Configuration) -> list[int]:
     ]
 
 
-def _order(path: Any) -> list[int]:
+def order_of(path: Any) -> list[int]:
     """Unroll a linked list of (operation, earlier path) into the operations, oldest first."""
     order = []
     while path is not None:

@@ -28,8 +28,8 @@ _TRIES_PER_DOUBLING = 4
 #: After a restart, one expansion in `_ODDS` first tries one of the `_BEHIND` moves that follow the best move.
 _ODDS = 4
 _BEHIND = 3
-#: This many model calls count as one explored configuration.
-_MODEL_CALLS_PER_WORK = 16
+#: This many lookups of a transition count as one explored configuration.
+_LOOKUPS_PER_WORK = 16
 
 
 class LookaheadSearch(DepthFirst):
@@ -54,7 +54,7 @@ class LookaheadSearch(DepthFirst):
         learning = self._lookahead.learn()
         while True:
             try:
-                self._spent += 1 + next(learning) // _MODEL_CALLS_PER_WORK
+                self._spent += 1 + next(learning) // _LOOKUPS_PER_WORK + self._part.transitions.take_work()
             except StopIteration as stop:
                 if not stop.value:
                     return SearchStatus.GAVE_UP

@@ -93,6 +93,7 @@ class PossibleStates(SteppedSearch):
                 if now != was:
                     self._done[after], self._open[after] = now
                     changed.append(after)
+            self._spent += self._part.transitions.take_work()
             if self._spent + self._looks // _LOOKS >= self._allowed:
                 self._spent, self._looks = self._spent + self._looks // _LOOKS, 0
                 yield

@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.budget import Spend, paced
-from fencepost.checkers.linearizability.models.base import SequentialModel
+from fencepost.checkers.linearizability.contract import Contract
+from fencepost.checkers.linearizability.models.base import splits_by_key
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.checkers.linearizability.pure.transitions import Transitions
 
@@ -55,6 +56,8 @@ class Part:
     explored: the number of configurations that the probe explored.
     crashed: the classes of crashed operations.
     crashed_class: operation index -> index in `crashed`.
+    crashed_calls: operation index -> the position of its call among the events.
+    order: for a user's model, the linearization that a search has found.
     """
 
     key: Hashable
@@ -68,6 +71,12 @@ class Part:
     explored: int = 0
     crashed: list[CrashedClass] = field(default_factory=list)
     crashed_class: dict[int, int] = field(default_factory=dict)
+    crashed_calls: dict[int, int] = field(default_factory=dict)
+    order: list[Operation] | None = None
+
+    @property
+    def crashed_count(self) -> int:
+        return len(self.crashed_calls)
 
     @property
     def size(self) -> int:
@@ -79,15 +88,16 @@ def prepare(
     model: Model,
     per_key: bool,
     spend: Spend,
+    contract: Contract | None = None,
 ) -> list[Part]:
     """Split the operations into parts, in the order of their first appearance.
 
     Raises ValueError if an operation returns before it is called, and whatever `spend` raises.
     """
-    transitions = Transitions(model)
+    transitions = Transitions(model, contract)
     members: dict[Hashable, list[Operation]] = {}
     keys: dict[Hashable, Hashable] = {}
-    by_key = per_key and getattr(type(model), "partition", None) is SequentialModel.partition
+    by_key = per_key and splits_by_key(model)
     for position, operation in enumerate(paced(operations, spend)):
         call, ret, f, argument, result, _, key = operation
         if ret is not None and ret < call:
@@ -98,7 +108,7 @@ def prepare(
             members.setdefault(key, []).append(operation)
         elif per_key:
             alike = (f, argument, result, ret is None, key)
-            if alike not in keys:
+            if alike not in keys or contract is not None:  # a user's `partition` may read any field
                 keys[alike] = model.partition(operation)
             members.setdefault(keys[alike], []).append(operation)
         else:
@@ -124,7 +134,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
     part.pendings = [None] * len(part.operations)
     crashed: dict[int, list[int]] = {}
     deadlines = {-1 - event: position for position, event in enumerate(ordered) if event < 0}
-    for event in paced(ordered, spend):
+    for position, event in enumerate(paced(ordered, spend)):
         if event < 0:
             pending = part.pendings[-1 - event]
             assert pending is not None
@@ -133,6 +143,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
         class_id = classes[event]
         if event not in deadlines:
             crashed.setdefault(class_id, []).append(event)
+            part.crashed_calls[event] = position
             continue
         bit = free.pop() if free else 1 << width
         if bit == 1 << width:

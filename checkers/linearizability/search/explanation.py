@@ -8,6 +8,7 @@ the operation is illegal in each state, and why it does not help to put a pendin
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.linearizability.contract import not_deterministic
 from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
 from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
 from fencepost.checkers.linearizability.search.interface import FailurePoint
@@ -25,7 +26,8 @@ def build_counterexample(failure: FailurePoint, operations: Sequence[Operation],
         then = tuple(operations[index] for index in entry.rest)
         state = entry.state
         refusal = model.step(state, operation)
-        assert isinstance(refusal, Inconsistent), f"{model.name}.step is not deterministic"
+        if not isinstance(refusal, Inconsistent):
+            raise not_deterministic(model, operation)
         done = {*entry.taken, *entry.crashed_used, failure.operation}
         pending = tuple(operations[index] for index in failure.pending if index not in done)
         frontiers.append(

@@ -77,7 +77,7 @@ class Search(Protocol):
         """The approximate memory use."""
 
     def advance(self, work: int) -> SearchStatus:
-        """Explore about `work` configurations."""
+        """Explore about `work` configurations. Any work beyond that is taken from the next calls."""
 
     def failure_point(self) -> FailurePoint:
         """Describe the failing return.
@@ -104,7 +104,9 @@ class SteppedSearch:
         raise NotImplementedError
 
     def advance(self, work: int) -> SearchStatus:
-        self._allowed = self._spent + work
+        self._allowed += work
+        if self._spent > self._allowed:
+            return SearchStatus.RUNNING
         try:
             next(self._running)
         except StopIteration as stop:

@@ -4,10 +4,10 @@ A search looks for a linearization of a part. Its work is counted in configurati
 the history. A search ends as ACCEPTED, as REJECTED (invalid, with a counterexample), as REFUTED (invalid, without one),
 or as GAVE_UP.
 
-No search is best for all histories. The depth-first search is usually the fastest. The lookahead search accepts
-histories with very high concurrency. The search of possible states refutes histories that have too many configurations
-to try. All turns grow at the same rate, so the portfolio costs only a small multiple of the best search, and an invalid
-part is found early even if other parts are hard.
+No search is best for all histories. The depth-first search is usually the fastest. The timely search accepts histories
+with many crashed operations, and the lookahead search those with very high concurrency. The search of possible states
+refutes histories that have too many configurations to try. All turns grow at the same rate, so the portfolio costs only
+a small multiple of the best search, and an invalid part is found early even if other parts are hard.
 
 After one part is found invalid, the verdict is known. The remaining work is then limited to about as much as was
 already done. The budget is checked every few milliseconds.
@@ -17,13 +17,16 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.core.budget import Budget, Exhausted, Spend
-from fencepost.checkers.linearizability.operation import Model, Operation
+from fencepost.checkers.core.budget import Budget, Exhausted
+from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.linearizability.search.interface import Search, SearchStatus
 
 #: The length of the first turn, in configurations: a constant, plus an amount per operation.
 _FIRST_TURN = 500
 _FIRST_TURN_PER_OPERATION = 4
+#: Each return that a search passes for the first time lengthens its turn by this much. A search that advances steadily
+#: is therefore not interrupted, and the others wait only for a time that is linear in the part's size.
+_WORK_PER_RETURN = 48
 #: Each turn is this many times as long as the one before.
 _GROWTH = 2
 #: After a part is found invalid, at least this many configurations are spent on the other parts and on the
@@ -34,6 +37,8 @@ _AFTER_VIOLATION_PER_OPERATION = 2
 _SMALL = 500
 #: The lookahead search pays off only if at least this many operations are pending at once.
 HIGH_CONCURRENCY = 13
+#: With fewer crashed updates, the depth-first search tries all their orders quickly.
+_MANY_CRASHED = 3
 
 
 #: Starts a search on a part.
@@ -46,12 +51,18 @@ class SearchStrategy(NamedTuple):
     share: its turns are this many times the basic length.
     only_refutes: it can only prove a part invalid, so its progress does not count as linearized operations.
     min_concurrency: it runs only on parts in which at least this many operations can be pending at once.
+    min_crashed: it runs only on parts with at least this many crashed updates.
     """
 
     begin: Begin
     share: int
     only_refutes: bool = False
     min_concurrency: int = 0
+    min_crashed: int = 0
+
+    def suits(self, part: "SearchablePart") -> bool:
+        """Return whether the search is worth running on this part."""
+        return part.width >= self.min_concurrency and (not self.min_crashed or part.crashed_count >= self.min_crashed)
 
 
 class SearchablePart(Protocol):
@@ -70,6 +81,14 @@ class SearchablePart(Protocol):
         """The most operations that are pending at once, including crashed ones."""
 
     @property
+    def crashed_count(self) -> int:
+        """The number of crashed operations that may change the state."""
+
+    @property
+    def order(self) -> Sequence[Operation] | None:
+        """For a user's model, the linearization that a search has found. Otherwise None."""
+
+    @property
     def operations(self) -> Sequence[Operation]:
         """The operations, as the caller gave them."""
 
@@ -81,22 +100,26 @@ class SearchablePart(Protocol):
 class SearchEngine(NamedTuple):
     """An implementation of the searches.
 
-    parts: splits a history into parts. Raises ValueError, and whatever `Spend` raises.
+    parts: splits a history, given (operations, model, per_key, spend) and the `Contract` of a user's model.
+        Raises ValueError, and whatever `Spend` raises.
     probe: runs a depth-first search on a part, with a limit on its work.
     slice_work: the amount of work that takes a few milliseconds.
     strategies: the searches, in the order of their turns.
     """
 
     name: str
-    parts: Callable[[Any, Model, bool, Spend], Sequence[SearchablePart]]
+    parts: Callable[..., Sequence[SearchablePart]]
     probe: Callable[[Any, int], SearchStatus]
     slice_work: int
     strategies: tuple[SearchStrategy, ...]
 
 
-def strategies(depth_first: Begin, possible_states: Begin, lookahead_search: Begin) -> tuple[SearchStrategy, ...]:
-    """Return an engine's three searches, with their shares of the work."""
+def strategies(
+    depth_first: Begin, possible_states: Begin, lookahead_search: Begin, timely_search: Begin
+) -> tuple[SearchStrategy, ...]:
+    """Return an engine's searches, with their shares of the work."""
     return (
+        SearchStrategy(timely_search, 1, min_crashed=_MANY_CRASHED),
         SearchStrategy(lookahead_search, 1, min_concurrency=HIGH_CONCURRENCY),
         SearchStrategy(depth_first, 1),
         SearchStrategy(possible_states, 4, only_refutes=True),
@@ -138,7 +161,7 @@ class Portfolio:
                 part,
                 turn=_FIRST_TURN + _FIRST_TURN_PER_OPERATION * part.size,
                 waiting=sorted(
-                    (strategy for strategy in engine.strategies if part.width >= strategy.min_concurrency),
+                    (strategy for strategy in engine.strategies if strategy.suits(part)),
                     key=lambda strategy: strategy.min_concurrency if part.size < _SMALL else 0,
                 ),
             )
@@ -189,7 +212,7 @@ class Portfolio:
         """Run one turn of a search, in slices. Return True if the part needs no more turns."""
         left = strategy.share * turn
         while left > 0:
-            explored = search.explored
+            explored, placed = search.explored, search.placed
             work = min(left, self._slice_work)
             progress = search.advance(work)
             left -= work
@@ -197,6 +220,7 @@ class Portfolio:
             self._spent += work if progress is SearchStatus.RUNNING else explored
             task.explored += explored
             if not strategy.only_refutes:
+                left = min(left + _WORK_PER_RETURN * (search.placed - placed), strategy.share * turn)
                 task.placed = max(task.placed, search.placed)
             # The verdict is now known. Drop this search, and let the others look for a counterexample.
             if progress is SearchStatus.REFUTED:
