@@ -2,9 +2,10 @@
 
     python -m benchmarks.linearizability [NAME ...] [--porcupine [FOLDER]] [--no-pure] [--timeout 60]
 
-The first table measures the whole command on files (see `whole_command`); the NAME `command` selects it. In the second,
-a time is the mean CPU time, over all threads, from a list of operations to a verdict. Each engine runs in its own
-process. Its memory is the growth of that process's peak during the check.
+The first two tables measure the whole command on files (see `whole_command` and `ported`); the NAME `command` selects
+them, and `survey` selects 200 short files. In the last table, a time is the mean CPU time, over all threads, from a
+list of operations to a verdict. Each engine runs in its own process. Its memory is the growth of that process's peak
+during the check.
 
 `--porcupine` needs Go. Our driver in benchmarks/porcupine checks the same operations, with the release of Porcupine
 that its go.mod pins. Its memory is the peak of the whole process. The last column is Porcupine's time divided by the
@@ -30,6 +31,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from benchmarks.cases import CASES, Case, porcupine_data
+from benchmarks.ported import PORTED_CASES, SURVEY, print_ported_table, print_survey
 from benchmarks.whole_command import FILE_CASES, print_table
 from fencepost.checkers.linearizability import Operation, compiled, linearizable
 from fencepost.harness.runtime.budget import WallBudget
@@ -204,6 +206,10 @@ def main(arguments: list[str] | None = None) -> None:
         binary = build_driver(Path(folder)) if options.porcupine else None
         if commands := [case for case in FILE_CASES if _is_named(case.name, options.names)]:
             print_table(commands, binary, Path(folder), options.timeout)
+        if ported := [name for name in PORTED_CASES if _is_named(name, options.names)]:
+            print_ported_table(ported, binary, Path(folder), options.timeout)
+        if SURVEY in options.names:
+            print_survey(binary or build_driver(Path(folder)), Path(folder), options.timeout)
         if not any(_is_named(case.name, options.names) for case in cases):
             return
         columns = engines + ["Porcupine"] * (binary is not None)

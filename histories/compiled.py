@@ -3,7 +3,8 @@
 With a C compiler, EDN and JSON Lines are read [several times faster](figures.md#the-whole-command), with the same
 results. `FENCEPOST_PURE=1` in the environment turns that off. It gains most if each event is one line with Jepsen's
 fields and metadata such as `node`, the lines are in the order of time, and commands complete with their own value, nil
-or true. Other histories take about twice the time and the memory, and Porcupine's format gains nothing.
+or true. Other histories take about twice the time and the memory. Porcupine's format gains most if each line is one
+operation, with whole numbers as its times, and no two operations of one `ClientId` overlap.
 """
 
 import importlib
@@ -11,7 +12,7 @@ import os
 from typing import Any
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
-_INTERFACE = 2
+_INTERFACE = 3
 
 _reader: Any
 try:

@@ -2,15 +2,16 @@
 
 The table pairs only a *regular* history: each line has a process, the lines are in the order of their times or have
 none, and nothing is wrong. `pairing.pair` pairs or refuses all others, and gives the same calls for a regular one.
+Intervals may be in any order, if those of one process do not overlap.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, NamedTuple, overload
 
 from fencepost.histories import compiled
 from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, PLAIN_CLOCK, TIES_IN_FILE_ORDER, Clock
-from fencepost.histories.foreign.operations import HistoryOp
+from fencepost.histories.foreign.operations import HistoryOp, IntervalOp
 from fencepost.histories.pairing import Call, nemesis_note
 
 #: So many calls are made at once. Their objects stay in the processor's cache.
@@ -28,6 +29,7 @@ class Extent(NamedTuple):
     first_time: int
     last_time: int
     moments_per_unit: int
+    has_intervals: bool = False
 
 
 class CallTable(Sequence[Call]):
@@ -45,6 +47,8 @@ class CallTable(Sequence[Call]):
         self._table = table
         self.extent = extent
         self.first_extras = first_extras
+        #: The argument and the result of the latest `first_of_each_kind`.
+        self._kinds: tuple[frozenset[Any], list[int]] | None = None
         self._clock = Clock(extent.moments_per_unit, extent.first_time) if extent.moments_per_unit > 1 else PLAIN_CLOCK
 
     def __len__(self) -> int:
@@ -74,10 +78,28 @@ class CallTable(Sequence[Call]):
         for start in range(0, len(self), _BATCH):
             yield start, self._table.calls(start, start + _BATCH, self._clock, dict(new_names), splits_keys)
 
+    def operations(
+        self,
+        kind: type,
+        frozen: Callable[[Any], Any],
+        map_type: type,
+        new_names: Mapping[str, str],
+        keeps_all_results: bool,
+        spend: Callable[[], None],
+    ) -> list[Any]:
+        """Return a tuple of this kind for each call that did not fail: (call, ret, f, argument, result, process, key).
+
+        frozen: converts an argument or a result. For a map of plain values, it must give an equal `map_type`.
+        keeps_all_results: whether an indeterminate call has its result too.
+        """
+        made: list[Any] = self._table.operations(kind, frozen, map_type, dict(new_names), keeps_all_results, spend)
+        return made
+
     def first_of_each_kind(self, ignored_fields: frozenset[Any]) -> list[int]:
         """Sort the calls into kinds, and return the number of the first call of each."""
-        numbers: list[int] = self._table.classify(ignored_fields)
-        return numbers
+        if self._kinds is None or self._kinds[0] != ignored_fields:
+            self._kinds = ignored_fields, self._table.classify(ignored_fields)
+        return self._kinds[1]
 
     def select(self, is_plain: Sequence[bool], splits_keys: bool) -> list[int]:
         """Return the numbers of the calls that need interpretation (see `interpretation.samples`).
@@ -105,7 +127,7 @@ class EventTable:
 
     def __init__(self) -> None:
         extension = compiled.extension()
-        self._table = None if extension is None else extension.Table(HistoryOp, Call)
+        self._table = None if extension is None else extension.Table(HistoryOp, IntervalOp, Call)
         self._rest: list[HistoryOp] = []
 
     def __iter__(self) -> Iterator[HistoryOp]:

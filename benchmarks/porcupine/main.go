@@ -5,6 +5,7 @@
 // The check is repeated for REPEAT_SECONDS. Prints the mean CPU seconds of one check, over all threads, and the verdict.
 //
 // Or: main MODEL TIMEOUT_SECONDS file HISTORY.jsonl. This checks a file of Jepsen's events once, and prints the verdict.
+// With `ported` in place of `file`, the file has Porcupine's operations, and the model is one of ported.go.
 package main
 
 import (
@@ -167,10 +168,14 @@ func sameMaps(one, other interface{}) bool {
 }
 
 func byKey(history []porcupine.Operation) [][]porcupine.Operation {
+	return split(history, func(in any) string { return in.(input).key })
+}
+
+func split(history []porcupine.Operation, keyOf func(any) string) [][]porcupine.Operation {
 	parts := map[string][]porcupine.Operation{}
 	keys := []string{}
 	for _, operation := range history {
-		key := operation.Input.(input).key
+		key := keyOf(operation.Input)
 		if _, known := parts[key]; !known {
 			keys = append(keys, key)
 		}
@@ -212,6 +217,11 @@ func model(name string) porcupine.Model {
 func main() {
 	words := map[porcupine.CheckResult]string{porcupine.Ok: "valid", porcupine.Illegal: "invalid", porcupine.Unknown: "unknown"}
 	timeout := time.Duration(number(os.Args[2])) * time.Second
+	if os.Args[3] == "ported" {
+		verdict := porcupine.CheckOperationsTimeout(portedModel(os.Args[1]), readOperations(os.Args[4]), timeout)
+		fmt.Println(strings.ToUpper(words[verdict]))
+		return
+	}
 	if os.Args[3] == "file" {
 		verdict := porcupine.CheckOperationsTimeout(model(os.Args[1]), readJSONLines(os.Args[4]), timeout)
 		fmt.Println(strings.ToUpper(words[verdict]))

@@ -7,7 +7,6 @@
 """
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -46,7 +45,7 @@ class Contract:
     file_time: converts the operations' times to those that the model should see, if they differ.
     model: the model to call. Once it has read a time, this is a wrapper that applies `file_time`.
     joined: a bit for each further field of `Operation` that is in the key of the classes.
-    view: returns an operation in the form that stands for its class.
+    view_types: the classes of the views of returned and of crashed operations.
     immutable_types: states that consist of these, tuples and frozensets cannot be changed in place.
 
     Raises ModelError if the initial state is not hashable.
@@ -61,7 +60,7 @@ class Contract:
         self.immutable_types = immutable_types(initial)
         self._flagged = FlaggedStates(model, operations)
         self._is_watching = False
-        self.view = _viewer(self._read)
+        self.view_types = _view_types(self._read, self.view)
 
     def run(self, search: Callable[[], T]) -> T:
         """Return the result of a search in which the model has read only fields that are in the key of the classes."""
@@ -69,9 +68,13 @@ class Contract:
         try:
             while True:
                 joined = self.joined
-                with suppress(_FieldRead):
+                try:
                     result = search()
-                    if joined == self.joined:  # otherwise a bare `except` has caught the signal
+                except (_FieldRead, Exception):
+                    if joined == self.joined:
+                        raise
+                else:
+                    if joined == self.joined:  # otherwise a bare `except` of the model has caught the signal
                         return result
         finally:
             self._is_watching = False
@@ -82,6 +85,10 @@ class Contract:
                 self.model, bits = _WithFileTimes(self.model, self._file_time), bits | _TIMES
             self.joined |= bits
             raise _FieldRead
+
+    def view(self, operation: Operation) -> Operation:
+        """Return the operation in the form that stands for its class."""
+        return tuple.__new__(self.view_types[operation.crashed], operation)
 
     def checked_step(self, state: Any, operation: Operation) -> Any:
         """Call the model's `step`. Raises ModelError if it changes the state, or returns something that is none."""
@@ -106,7 +113,7 @@ class Contract:
 
     def _require_hashable(self, state: Any, method: str) -> None:
         try:
-            hash(state)
+            dict.fromkeys([state])  # as the search numbers its states
         except TypeError as error:
             choices = "; if it lists possible states, wrap the model in Nondeterministic" * isinstance(state, list)
             raise ModelError(
@@ -155,8 +162,8 @@ def _plain(view: Operation) -> Operation:
     return Operation._make(tuple.__iter__(view))
 
 
-def _viewer(read: Callable[[int], None]) -> Callable[[Operation], Operation]:
-    """Return a function that makes views. They report each access to one of the further fields to `read`."""
+def _view_types(read: Callable[[int], None], as_view: Callable[[Operation], Operation]) -> tuple[type[Operation], ...]:
+    """Return classes of operations that report each access to one of the further fields to `read`."""
 
     def watched(bits: int, access: Callable[..., Any]) -> Callable[..., Any]:
         def method(*arguments: Any) -> Any:
@@ -172,9 +179,4 @@ def _viewer(read: Callable[[int], None]) -> Callable[[Operation], Operation]:
         **{name: property(watched(bit, getattr(Operation, name).__get__)) for name, bit in _BITS.items()},
         **{name: watched(_ALL, getattr(tuple, name)) for name in ("__iter__", "__getitem__", "__hash__", "__eq__")},
     }
-    types = [type("Operation", (Operation,), {**members, "crashed": crashed}) for crashed in (False, True)]
-
-    def as_view(operation: Operation) -> Any:
-        return tuple.__new__(types[operation[1] is None], operation)
-
-    return as_view
+    return tuple(type("Operation", (Operation,), {**members, "crashed": crashed}) for crashed in (False, True))

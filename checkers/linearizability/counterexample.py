@@ -21,14 +21,20 @@ class LocatedOperation(Operation):
     indexes: those of its invocation and of its completion.
     is_query: the operation is a read, so messages show its result even if that is nil.
     has_times: False if the history has no times, so that `call` and `ret` are positions in it.
+    line: the line of its invocation in the file, or 0.
+    place: how messages find it if the file has no indexes, such as "line 7".
+    text: the model's own description of it.
     """
 
     indexes: tuple[int, int | None] | None = None
     is_query = False
     has_times = True
+    line = 0
+    place = ""
+    text = ""
 
     def words(self, is_query: bool = False) -> str:
-        return super().words(is_query or self.is_query)
+        return self.text or super().words(is_query or self.is_query)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +48,7 @@ class Frontier:
     reason: why the model rejects the failing operation in this state.
     attempts: (pending operation, why linearizing it first does not help).
     shared, then: the linearization is the first `shared` operations of `Counterexample.linearization`, then `then`.
+    state_text: the model's own description of the state.
     """
 
     state: Any
@@ -52,6 +59,7 @@ class Frontier:
     attempts: tuple[tuple[Operation, str], ...]
     shared: int
     then: tuple[Operation, ...]
+    state_text: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,17 +151,22 @@ def _describe(operation: Operation) -> str:
         invocation, completion = operation.indexes
         if not operation.has_times:
             when = end if operation.crashed else "returned"
+        if operation.place:
+            return f"{operation.words()}{process} ({operation.place}, {when})"
         when = f":index {invocation}, {when}" + ("" if operation.crashed else f" as :index {completion}")
+        if operation.line:
+            return f"{operation.words()}{process} ({when}) in line {operation.line}"
     return f"{operation.words()}{process} ({when})"
 
 
 def _with_index(operation: Operation) -> str:
-    indexes = operation.indexes if isinstance(operation, LocatedOperation) else None
-    return operation.words() + ("" if indexes is None else f" (:index {indexes[0]})")
+    if not isinstance(operation, LocatedOperation) or operation.indexes is None:
+        return operation.words()
+    return f"{operation.words()} ({operation.place or f':index {operation.indexes[0]}'})"
 
 
 def _frontier_lines(frontier: Frontier) -> list[str]:
-    lines = [f"  in state {literal(frontier.state)}: {frontier.reason}"]
+    lines = [f"  in state {frontier.state_text or literal(frontier.state)}: {frontier.reason}"]
     for words, operations in (
         ("pending, and already took effect", frontier.taken),
         ("crashed and took effect", frontier.crashed_used),
@@ -186,6 +199,7 @@ def plain(operation: Operation) -> dict[str, Any]:
     data = {name: plain_value(value) for name, value in operation._asdict().items()}
     if isinstance(operation, LocatedOperation) and operation.indexes is not None:
         data["index"], data["completion_index"] = operation.indexes
+        data["line"] = operation.line or None
     return data
 
 

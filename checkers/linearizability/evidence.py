@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.operation import Model, Operation
 
 _UNTESTED = "nothing was tested: "
@@ -34,9 +35,13 @@ class EvidenceTally:
 
     def add(self, operations: Sequence[Operation], failed: Iterable[str]) -> None:
         """Count some operations, and the functions of some failed calls."""
-        self._answers += sum(map(getattr(self._model, "tells", _returned), operations))
-        self._failures.update(failed)
         crashed = [operation for operation in operations if operation.ret is None]
+        tells = getattr(self._model, "tells", None)
+        if tells is None or getattr(tells, "__func__", None) is SequentialModel.tells:
+            self._answers += len(operations) - len(crashed)
+        else:
+            self._answers += sum(map(bool, map(tells, operations)))
+        self._failures.update(failed)
         self._indeterminate_reads.update(read.f for read in filter(self._model.readonly, crashed))
 
     def evidence(self, operations: Sequence[Operation]) -> Evidence:
@@ -48,10 +53,6 @@ class EvidenceTally:
         if not self._answers:
             evidence.gap(_UNTESTED + _untested_reason(operations, [*self._indeterminate_reads, *self._failures]))
         return evidence
-
-
-def _returned(operation: Operation) -> bool:
-    return operation.ret is not None
 
 
 def _untested_reason(operations: Sequence[Operation], unanswered: list[str]) -> str:

@@ -19,7 +19,7 @@ from fencepost.checkers.linearizability.models.base import initial_state
 from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
 
 #: The types whose values have no parts that can change.
-ATOMS = frozenset({int, str, bool, float, bytes, type(None)})
+_ATOMS: frozenset[type] = frozenset({int, str, bool, float, bytes, type(None)})
 #: Changes that are nested more deeply are left to the replay. The limit also ends cycles.
 _LEVELS = 6
 #: So many operations are tried to learn the form of the states of a model that begins with None.
@@ -28,17 +28,18 @@ _TRIED = 200
 
 def snapshot(value: Any, levels: int = _LEVELS) -> Any:
     """Return a copy of a state's content, which equals a later one unless the state was changed in place."""
-    kind = type(value)
-    if kind in ATOMS or not levels or isinstance(value, (Enum, ModuleType, Operation)) or callable(value):
+    kind: Any = type(value)
+    if kind in _ATOMS or not levels or isinstance(value, (Enum, ModuleType, Operation)) or callable(value):
         return value
     if isinstance(value, dict):
         return [(name, snapshot(item, levels - 1)) for name, item in value.items()]
     if isinstance(value, (tuple, list, frozenset, set, deque, bytearray)):
-        return tuple(value) if ATOMS.issuperset(map(type, value)) else [snapshot(item, levels - 1) for item in value]
+        return tuple(value) if _ATOMS.issuperset(map(type, value)) else [snapshot(item, levels - 1) for item in value]
     if hasattr(kind, "__dataclass_fields__"):
         names = [field.name for field in fields(value) if field.compare]
     elif kind.__hash__ not in (None, object.__hash__):
-        return hash(value)  # its other attributes may be caches
+        # Its attributes may be caches, so only its own equality counts. A set does not find a changed element again.
+        return frozenset([value])
     else:
         slots = [name for base in kind.__mro__ for name in getattr(base, "__slots__", ())]
         names = [
@@ -51,7 +52,7 @@ def snapshot(value: Any, levels: int = _LEVELS) -> Any:
 
 def immutable_types(state: Any) -> set[type]:
     """Return the enums in a state, and its frozen dataclasses that hold only immutable values."""
-    found: set[type] = set(ATOMS)
+    found: set[type] = set(_ATOMS)
 
     def visit(value: Any) -> bool:
         parameters = getattr(value, "__dataclass_params__", None)
@@ -100,6 +101,8 @@ class FlaggedStates:
             return True
         with suppress(Exception):  # the model need not accept values that the history does not have
             argument, result, state = _with_bools((operation.argument, operation.result, before), _Traced)
+            if after is not False and after[1] in self.members(before) and after != operation.result:
+                result = operation.result  # in `return output["Ok"], state`, the pair is not from the history
             traced = self._flags(state, operation._replace(argument=argument, result=result))
             if _Traced in map(type, traced):
                 return True
@@ -139,9 +142,10 @@ class FlaggedStates:
 def _has_form(after: Any, example: Any) -> bool:
     if after is False:
         return isinstance(example, bool)
-    if type(example) is not tuple:
+    if not isinstance(example, tuple):
         return False
-    # The states are tuples, so the second item of a (bool, state) would be one too.
-    if not isinstance(after[1], tuple):
+    # The states are tuples, so the second item of a (bool, state) would be one too, and have their form.
+    if not isinstance(after[1], tuple) or (len(example) == 2 != len(after[1]) and isinstance(example[1], tuple)):
         return True
-    return type(flag_of(example)) is bool and (isinstance(example[1], tuple) or type(flag_of(after[1])) is not bool)
+    has_flag, has_inner_flag = (type(flag_of(value)) is bool for value in (example, after[1]))
+    return has_flag and (not has_inner_flag or type(flag_of(example[1])) is bool)

@@ -70,6 +70,9 @@ class ReadContext:
     is_recording: Fencepost's `exercise` has recorded the history from the user's own system.
     counts_steps: the times of that recording count the steps of an interleaving, and not nanoseconds.
     is_verbatim: the model is the user's, and gets the inputs and outputs of Porcupine's format as they are written.
+    is_raw: that model has `raw_values`, so not even a function, a key or an error is taken out of them.
+    spellings: for each function of Porcupine's format that was put in lower case, how the file writes it.
+    has_indexes: False for Porcupine's format, whose operations are known only by their lines.
     is_edn, time_unit_ns: whether the file is EDN, whose times are nanoseconds by default, and the length of the file's
         unit of time, if that is known.
     """
@@ -94,6 +97,9 @@ class ReadContext:
     is_recording: bool = False
     counts_steps: bool = False
     is_verbatim: bool = False
+    is_raw: bool = False
+    spellings: dict[str, dict[str, None]] = field(default_factory=dict)
+    has_indexes: bool = True
     is_edn: bool = False
     time_unit_ns: int | None = None
 

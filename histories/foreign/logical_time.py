@@ -3,6 +3,7 @@
 `fencepost.histories.pairing` describes the rules.
 """
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -16,14 +17,22 @@ class Clock(NamedTuple):
 
     unit: the number of moments in one unit of time. It is above 1 if lines with equal times are ordered by position.
     origin: the time of moment 0.
+    ranked: all distinct times, if they are so far apart that moments count their ranks in order to fit 64 bits.
     """
 
     unit: int = 1
     origin: int = 0
+    ranked: tuple[int, ...] = ()
 
     def time(self, moment: int) -> int:
         """Return the history's time for a moment."""
+        if self.ranked:
+            return self.ranked[min(moment // self.unit, len(self.ranked) - 1)]
         return moment // self.unit + self.origin
+
+    def moment(self, time: int) -> int:
+        """Return the first moment that is not before a time."""
+        return (bisect_left(self.ranked, time) if self.ranked else time - self.origin) * self.unit
 
 
 PLAIN_CLOCK = Clock()
@@ -79,8 +88,9 @@ def _break_ties(lines: Sequence[HistoryOp], times: list[int], notes: list[str]) 
         else "the lines are not sorted by time: operations with the same time overlap, unless they belong to one "
         "process"
     )
-    clock = Clock(unit, min(times))
-    return [(time - clock.origin) * unit + step for time, step in zip(times, steps, strict=True)], clock
+    fits = max(times) - min(times) < (2**63 - 1) // unit
+    clock = Clock(unit, min(times)) if fits else Clock(unit, ranked=tuple(sorted(set(times))))
+    return [clock.moment(time) + step for time, step in zip(times, steps, strict=True)], clock
 
 
 def _steps_of_lines(lines: Sequence[HistoryOp], times: Sequence[int]) -> list[int]:

@@ -21,6 +21,12 @@ class StructField(str):
     __slots__ = ()
 
 
+class UnclearError(str):
+    """The error of an `ok` completion for a user's model, which may be a timeout, a refusal or an answer."""
+
+    __slots__ = ()
+
+
 class HistoryOp(NamedTuple):
     """An invocation or a completion.
 

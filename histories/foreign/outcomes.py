@@ -49,6 +49,11 @@ _NO_ERROR = frozenset({"", "nil", "<nil>", "null", "none", "noerror", "noerr", "
 _REFUSED = re.compile(
     r"errversion|mismatch|notfound|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$"
 )
+#: Errors that say that no answer has arrived.
+_NO_ANSWER = re.compile(
+    r"timeout|timedout|deadlineexceeded|indeterminate|ambiguous|contextcancell?ed|brokenpipe|"
+    r"connection(reset|lost|loss|closed)|^(err|error)?(maybe|unknown|(unexpected)?eof)$"
+)
 _FAILURE_WORDS = re.compile(
     r"^err|error|fail|timeout|timedout|deadline|abort|reject|refus|denied|unknown|indeterminate|"
     r"maybe|unavailable|conflict|exception|cancel|^false$"
@@ -81,6 +86,11 @@ def is_not_found(error: Any) -> bool:
 def is_refusal(error: Any) -> bool:
     """Return whether the error proves that the operation had no effect."""
     return _REFUSED.search(_word(error)) is not None or meaning_of(error) is not Meaning.OTHER
+
+
+def is_timeout(error: Any) -> bool:
+    """Return whether the error says that the client got no answer."""
+    return _NO_ANSWER.search(_word(error)) is not None
 
 
 def type_of(applied: Any) -> str:

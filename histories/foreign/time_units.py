@@ -5,10 +5,11 @@ count from 1970. Otherwise the times of EDN are Jepsen's nanoseconds. So are oth
 10,000,000. Smaller numbers are shown as they are.
 """
 
+from collections.abc import Callable
 from decimal import Decimal
 
 from fencepost.histories.foreign.context import ReadContext
-from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, SORTED_COMPLETIONS, Clock
+from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, PLAIN_CLOCK, SORTED_COMPLETIONS, Clock
 from fencepost.histories.foreign.time_names import SECOND_NS
 from fencepost.histories.foreign.time_values import NUMBER, UNIX_UNITS, WrittenTime, unix_unit
 
@@ -53,4 +54,10 @@ class TimeWriter:
 
     def moment(self, time: int) -> int:
         """Return the first moment of a time."""
-        return (time - self._clock.origin) * self._clock.unit
+        return self._clock.moment(time)
+
+    def file_time(self) -> Callable[[int], float] | None:
+        """Return the function that gives a moment in the file's unit, or None if the moments are the file's times."""
+        if self._scale != 1:
+            return lambda moment: self._clock.time(moment) / self._scale
+        return None if self._clock == PLAIN_CLOCK else self._clock.time

@@ -9,8 +9,9 @@ docs/reference/formats.md is generated from the docstrings of the readers.
 """
 
 from codecs import BOM_UTF8
-from collections.abc import Callable, Iterator
-from itertools import count
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from itertools import chain, count
 from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.errors import InputError
@@ -89,10 +90,14 @@ def read_operations(
     if format is not None and format not in FORMATS:
         raise InputError(f"unknown format {format!r}; {did_you_mean(format, FORMATS)}")
     reading = reading or ReadContext(notes=[] if notes is None else notes)
-    yield from with_whole_times(_read_parts(source, format, name, reading), reading)
+    with closing(_read_parts(source, format, name, reading)) as parts:
+        yield from with_whole_times(chain.from_iterable(parts), reading)
 
 
-def _read_parts(source: Source, format_: str | None, name: str | None, reading: ReadContext) -> Iterator[HistoryOp]:
+def _read_parts(
+    source: Source, format_: str | None, name: str | None, reading: ReadContext
+) -> Generator[Iterator[HistoryOp], None, None]:
+    """Yield the operations of each file. They must be used up before the next file is asked for."""
     parts = parts_of(source)
     indexes = count()
     for part in parts:
@@ -105,7 +110,7 @@ def _read_parts(source: Source, format_: str | None, name: str | None, reading: 
                 ops = _with_fields(ops, lines)
             if names.functions or names.ignored_results or names.ignored_arguments:
                 ops = with_functions(ops, reading, rename=found != INTERVALS)
-            yield from ops if len(parts) == 1 else (op._replace(index=next(indexes)) for op in ops)
+            yield ops if len(parts) == 1 else (op._replace(index=next(indexes)) for op in ops)
             for note in lines.notes():
                 reading.note(note)
         finally:

@@ -298,7 +298,10 @@ def _character(name: str) -> Any:
 
 
 def _content(string: str) -> str:
-    return _ESCAPE.sub(_unescaped, string[1:-1]) if "\\" in string else string[1:-1]
+    if "\\" not in string:
+        return string[1:-1]
+    # Java escapes a character beyond 16 bits as two surrogates.
+    return _ESCAPE.sub(_unescaped, string[1:-1]).encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")
 
 
 def _unescaped(match: re.Match[str]) -> str:

@@ -95,6 +95,11 @@ class IntervalTimes:
             self._far_returns = self._far_returns + 1 if is_far else None
         return called, returned
 
+    def are_plain(self, names: dict[str, str]) -> bool:
+        """Return whether `take` only returns two whole numbers with these names, and learns nothing from them."""
+        units = {_unit_ns(names[CALL]), _unit_ns(names[RETURN]), self._unit_ns}
+        return self._far_returns is None and len(units) == 1 and self._lines.reading.time_notation == NUMBER
+
     def check_units(self) -> None:
         """Raise HistoryError if only one end names its unit, and every return is evidently in a smaller one.
 

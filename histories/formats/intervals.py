@@ -21,12 +21,15 @@ The fields are read as follows:
 
 import json
 import re
+import sys
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any
 
+from fencepost.histories import compiled
 from fencepost.histories.event import COMPLETIONS, INFO, INVOKE, OK
 from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings
-from fencepost.histories.foreign.operations import HistoryOp, IntervalOp, StructField
+from fencepost.histories.foreign.operations import HistoryOp, IntervalOp, StructField, UnclearError
 from fencepost.histories.foreign.outcomes import ATTEMPTS, CLIENT_FUNCTIONS, QUERIES, is_success
 from fencepost.histories.foreign.time_names import CALL, DURATION, RETURN, time_name
 from fencepost.histories.foreign.time_values import parse_time
@@ -34,10 +37,12 @@ from fencepost.histories.formats import outputs
 from fencepost.histories.formats.edn import read_forms
 from fencepost.histories.formats.etcd_reports import etcd_output
 from fencepost.histories.formats.interval_times import IntervalTimes, time_fields
-from fencepost.histories.formats.json_values import read_values
+from fencepost.histories.formats.json_values import PLAIN_JSON_NOTATION, read_values
 from fencepost.histories.formats.markers import is_marker
-from fencepost.histories.formats.outputs import Output, output_of, resolve_ok_fields
+from fencepost.histories.formats.outputs import Batch, Output, output_of, own_output, resolve_ok_fields, unwrapped
+from fencepost.histories.formats.scanning import BETWEEN_FORMS, Scanner
 from fencepost.histories.formats.source import Lines
+from fencepost.histories.formats.templates import Templates
 from fencepost.histories.text.notation import literal
 
 #: Porcupine's EventKind is a bool in Go.
@@ -78,12 +83,20 @@ _EDN_MAP = re.compile(r"^[ \t\[(]*\{\s*:", re.MULTILINE)
 #: The name of a field in JSON or EDN.
 _NAME = re.compile(r'(?<=")[\w-]+(?="\s*:)|(?<=[{,\s]:)[\w-]+')
 
-_Found = list[tuple[HistoryOp, bool | None]]
+#: By location, the known fields whose values are only moved into the events (see `templates`).
+_MOVED = {
+    "": {CALL, RETURN, "process", "id", "key", "value", "new", "expected", "input", "output"},
+    INPUT: {*_INPUT.values()} - {"f", "type"},
+    OUTPUT: {"value", "version", "offset"},
+}
+#: The function of an operation whose input names none, for a model with `raw_values`.
+_UNNAMED = "operation"
 
 
 def read_intervals(lines: Lines) -> Iterator[HistoryOp]:
     """Yield an invocation and a completion for each operation. Raises HistoryError."""
-    return resolve_ok_fields(_Reader(lines).operations(), lines)
+    lines.reading.has_indexes = False
+    return chain.from_iterable(resolve_ok_fields(_Reader(lines).operations(), lines))
 
 
 class _Reader:
@@ -105,30 +118,28 @@ class _Reader:
         self._has_returns = False
         #: The error for the first operation with an answer but no return. One about a misnamed return helps more.
         self._answered: Exception | None = None
+        #: The error for the first marker. It applies if the file has nothing but markers.
+        self._refusal: Exception | None = None
+        self._templates = Templates() if compiled.extension() and lines.reading.shares_values else None
 
-    def operations(self) -> Iterator[tuple[HistoryOp, bool | None]]:
-        """Yield each invocation and completion, with its `Output.ok`."""
-        refusal = None
+    def operations(self) -> Iterator[Batch]:
+        """Yield the invocations and completions."""
         sample = "".join(self._lines.sample())
         self._has_returns = RETURN in self._lines.reading.names.fields.values() or RETURN in time_fields(
             dict.fromkeys(_NAME.findall(sample))
         )
-        objects = read_forms(self._lines) if _EDN_MAP.search(sample) else read_values(self._lines)
-        for self._number, raw in objects:  # error messages use this line number
-            if not isinstance(raw, dict):
-                raise self._error(f"an object with call and return is expected, not {literal(raw):.60}")
-            data = self._named(raw, "")
-            if self._is_marker(data):
-                refusal = refusal or self._without_call(data)
-                self._lines.skip(json.dumps(raw, default=str, skipkeys=True), self._number)
-                continue
-            if self._like_returns != []:
-                self._look_for_return(raw, data)
-            found = self._event(data) if CALL not in data and "type" in data else self._interval(data)
-            yield from found
-            self._position += len(found)
-        if refusal is not None and not self._position:
-            raise refusal
+        for first_line, maps in self._maps(is_edn=bool(_EDN_MAP.search(sample))):
+            done = 0
+            while done < len(maps):
+                batch = self._templates and self._templates.apply(maps, done, first_line, self._position)
+                if not batch or not batch[0]:
+                    self._number = first_line + done  # error messages use this line number
+                    batch = self._line(maps[done])
+                done += max(1, len(batch[0]) // 2)
+                self._position += len(batch[0])
+                yield batch
+        if self._refusal is not None and not self._position:
+            raise self._refusal
         self._times.check_units()
         if self._like_returns:
             name = self._like_returns[0][:40]
@@ -138,6 +149,49 @@ class _Reader:
             )
         if self._answered is not None:
             raise self._answered
+
+    def _maps(self, is_edn: bool) -> Iterator[tuple[int, list[Any]]]:
+        """Yield the objects of consecutive lines, with the number of the first."""
+        lines = self._lines
+        scanner = Scanner(lines, PLAIN_JSON_NOTATION) if self._templates and not is_edn else None
+        for number, raw in read_forms(lines) if is_edn else read_values(lines, pauses=scanner is not None):
+            yield from scanner.maps() if scanner and raw is BETWEEN_FORMS else [(number, [raw])]
+
+    def _line(self, raw: Any) -> Batch:
+        if not isinstance(raw, dict):
+            raise self._error(f"an object with call and return is expected, not {literal(raw):.60}")
+        left_out = self._lines.reading.left_out
+        counted = left_out.total()
+        data = self._named(raw, "")
+        if self._is_marker(data):
+            self._refusal = self._refusal or self._without_call(data)
+            self._lines.skip(json.dumps(raw, default=str, skipkeys=True), self._number)
+            return [], []
+        if self._like_returns != []:
+            self._look_for_return(raw, data)
+        if CALL not in data and "type" in data:
+            return self._event(data)
+        is_usual = type(data.get(CALL)) is type(data.get(RETURN)) is int and type(data.get("process")) in (int, str)
+        batch = self._interval(data)
+        # A template only makes the events, so it suits a line that has no other effect.
+        if is_usual and self._templates and not self._templates.is_full and left_out.total() == counted:
+            self._learn(self._templates, raw, batch)
+        return batch
+
+    def _learn(self, templates: Templates, raw: dict[str, Any], batch: Batch) -> None:
+        if DURATION in self._written or not self._times.are_plain(self._written):
+            return
+        free: dict[str, list[str] | None] = dict.fromkeys(self._moved(raw, ""))
+        for ours, side in (("input", INPUT), ("output", OUTPUT)):
+            if (name := self._written.get(ours)) is not None and isinstance(raw[name], dict):
+                if not self._written.keys().isdisjoint(self._plan(list(raw[name]), side)):
+                    return  # `_merged` compares the two values
+                free[name] = self._moved(raw[name], side)
+        templates.learn(raw, free, lambda line: self._interval(self._named(line, "")), batch)
+
+    def _moved(self, struct: dict[str, Any], side: str) -> list[str]:
+        plan = zip(struct, self._plan(list(struct), side), strict=True)
+        return [name for name, ours in plan if ours in _MOVED[side] or isinstance(ours, StructField)]
 
     def _look_for_return(self, raw: dict[str, Any], data: dict[str, Any]) -> None:
         """Keep the fields that are a time after the call in every line. They matter if no line has a return."""
@@ -187,6 +241,8 @@ class _Reader:
         elif side == INPUT:
             self._input_names = cached[1]
         fields = dict(zip(plan, data.values(), strict=True))
+        if not side and fields.get("Metadata", "") is None:  # Go writes this field of Porcupine even if it is not set
+            del fields["Metadata"]
         if IGNORE in fields:
             del fields[IGNORE]
             for name in (name for name, target in zip(data, plan, strict=True) if target == IGNORE):
@@ -217,7 +273,7 @@ class _Reader:
         taken = set(table.values()) | set(targets.values())
         return [targets.get(name) or StructField(f"{name}_" if name in taken else name) for name in names]
 
-    def _interval(self, data: dict[str, Any]) -> _Found:
+    def _interval(self, data: dict[str, Any]) -> Batch:
         has_return = data.get(RETURN) is not None or data.get(DURATION) is not None  # perhaps one that means "never"
         called, returned = self._times.take(data, self._written, self._number)
         if called is None:
@@ -233,41 +289,49 @@ class _Reader:
         has_input = "input" in data
         if has_input:
             request_input = data.pop("input")
-            if isinstance(request_input, dict):
+            if self._lines.reading.is_raw:
+                data = self._with_raw_input(request_input, data)
+            elif isinstance(request_input, dict):
                 data = self._merged(self._named(request_input, INPUT), data)
             elif "f" in data and "value" not in data:
                 data["value"] = request_input
             else:
-                raise self._error(f"the input is {literal(request_input):.60}; it must name the function as f or op")
+                raise self._error(
+                    f"the input is {literal(request_input):.60}; it must name the function as f or op"
+                    + self._raw_advice()
+                )
         invocation = IntervalOp._make(self._invocation(called, client, data))
         if answer is None and normalize_name(invocation.f) in QUERIES and not has_input:  # `value` holds the result
             answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
         if stated not in (None, OK):
-            type_, result, ok = stated, None, None
+            type_, result, ok = stated, result if self._lines.reading.is_raw else None, None
         if returned is None:
-            if result and not has_return and normalize_name(invocation.f) in QUERIES:
+            if (
+                result
+                and not has_return
+                and not self._lines.reading.is_raw
+                and not isinstance(error, UnclearError)
+                and normalize_name(invocation.f) in QUERIES
+            ):
                 self._answered = self._answered or self._error(f"the {invocation.f} has a result {_NO_RETURN}")
             self._lines.remark("operations without a return are read as indeterminate")
             type_, returned, ok = INFO, called, None
-        return [
-            (invocation, None),
-            (
-                IntervalOp(
-                    self._position + 1,
-                    returned,
-                    type_,
-                    client,
-                    invocation.f,
-                    invocation.key,
-                    result,
-                    error,
-                    extra or _NOTHING,
-                    self._number,
-                ),
-                ok,
-            ),
-        ]
+        outcome = result, error, extra or _NOTHING
+        completion = IntervalOp(
+            self._position + 1, returned, type_, client, invocation.f, invocation.key, *outcome, self._number
+        )
+        return [invocation, completion], [None, ok]
+
+    def _with_raw_input(self, given: Any, beside: dict[str, Any]) -> dict[str, Any]:
+        """Return the fields of an invocation whose value is the whole input."""
+        inner = self._named(given, INPUT) if isinstance(given, dict) else {}
+        self._input_names = {}
+        f = inner.get("f", inner.get("type"))
+        return {"f": f if isinstance(f, str | int) else _UNNAMED} | self._merged({"value": given}, beside)
+
+    def _raw_advice(self) -> str:
+        return ", or set raw_values = True in your model" if self._lines.reading.is_verbatim else ""
 
     @staticmethod
     def _merged(fields: dict[str, Any], beside: dict[str, Any]) -> dict[str, Any]:
@@ -277,7 +341,7 @@ class _Reader:
                 fields[StructField(f"{name}_") if name in fields else name] = value
         return fields
 
-    def _event(self, data: dict[str, Any]) -> _Found:
+    def _event(self, data: dict[str, Any]) -> Batch:
         kind, identity, value = data.pop("type"), data.pop("id", None), data.pop("value", None)
         if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
             raise self._error(
@@ -293,14 +357,10 @@ class _Reader:
                 )
             self._busy.pop(invocation.process, None)
             type_, result, error, extra, ok = self._output(invocation.f, data.pop("output", value), data)
-            return [
-                (
-                    invocation._replace(
-                        index=self._position, type=type_, value=result, error=error, extra=extra, line=self._number
-                    ),
-                    ok,
-                )
-            ]
+            completion = invocation._replace(
+                index=self._position, type=type_, value=result, error=error, extra=extra, line=self._number
+            )
+            return [completion], [ok]
         if identity in self._open:
             raise self._error(f"the call {identity} is open already")
         if isinstance(client, (int, str)) and client in self._busy:
@@ -309,10 +369,15 @@ class _Reader:
             )
             client = f"operation {identity}"
         value = data.pop("input", value)
-        fields = self._merged(self._named(value, INPUT), data) if isinstance(value, dict) else {**data, "value": value}
+        if self._lines.reading.is_raw:
+            fields = self._with_raw_input(value, data)
+        elif isinstance(value, dict):
+            fields = self._merged(self._named(value, INPUT), data)
+        else:
+            fields = {**data, "value": value}
         self._open[identity] = self._invocation(None, client, fields)
         self._busy[client] = None
-        return [(self._open[identity], None)]
+        return [self._open[identity]], [None]
 
     def _invocation(self, time: int | None, client: Any, fields: dict[str, Any]) -> HistoryOp:
         if isinstance(client, float) and client.is_integer():
@@ -329,7 +394,7 @@ class _Reader:
         if self._lines.reading.is_verbatim:
             key = fields.pop("key", None)
             inner = {written: fields.pop(ours) for ours, written in self._input_names.items() if ours in fields}
-            value = _unwrapped(inner) if inner else fields.pop("value", None)
+            value = unwrapped(inner) if inner else fields.pop("value", None)
             self._input_names = {}
             return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields, self._number)
         value = fields.pop("value", None)
@@ -348,32 +413,34 @@ class _Reader:
 
     def _function(self, f: Any, fields: dict[str, Any]) -> str:
         if f is None or not isinstance(f, (str, int)):
-            raise self._error("the input must name the function as f or op" + _function_suggestion(fields))
+            raise self._error(
+                "the input must name the function as f or op" + _function_suggestion(fields) + self._raw_advice()
+            )
         mapped = self._lines.reading.names.function(f)
-        if mapped is not None or isinstance(f, str):
-            return mapped or str(f).lower()
+        if mapped is not None:
+            return mapped
+        if isinstance(f, str) or self._lines.reading.is_raw:
+            name = sys.intern(str(f).lower())  # a `CallTable` compares functions by identity
+            self._lines.reading.spellings.setdefault(name, {})[str(f)] = None
+            return name
         if type(f) is not int or not 0 <= f < len(_NUMBERED[0]) or self._lines.reading.is_verbatim:
             raise self._error(
                 f"the function is {str(f).lower()}; give it a name, such as --function {str(f).lower()}=write"
+                + self._raw_advice()
             )
         return _NUMBERED["key" not in fields or "new" in fields][f]
 
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
+        if self._lines.reading.is_raw:
+            return Output(
+                OK, given, None, {StructField(self._written.get(name, name)): one for name, one in beside.items()}
+            )
         if (response := etcd_output(given)) is not None:
             return response
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
         if self._lines.reading.is_verbatim:
-            # As in Porcupine, the model decides what an output means, unless it says that there was no answer.
-            if (stated := output_of(f, fields, self._lines)).type == INFO:
-                return stated
-            result = _unwrapped(given) if isinstance(given, dict) else given
-            return output_of(f, beside, self._lines)._replace(result=result)
+            return own_output(f, given, fields, beside, self._lines)
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
-
-
-def _unwrapped(struct: dict[str, Any]) -> Any:
-    """Return the value of a struct that has only the field `value`, None for an empty one, and else the struct."""
-    return next(iter(struct.values()), None) if all(str(name).lower() == "value" for name in struct) else struct
 
 
 def _says_ok(fields: dict[str, Any]) -> bool:

@@ -211,6 +211,8 @@ def _decode_atom(token: str) -> Any:
 JSON_NOTATION = Notation(False, _decode_atom)
 #: Created once, because creating a decoder takes as long as reading a line.
 _DECODER = json.JSONDecoder(parse_constant=_no_constant)
+#: JSON in which no string is an encoded keyword.
+PLAIN_JSON_NOTATION = Notation(False, _DECODER.decode)
 _SCAN: Callable[[str, int], tuple[Any, int]] = vars(_DECODER)["scan_once"]
 #: An index that is never the end of a line.
 _NOWHERE = 0

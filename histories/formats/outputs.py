@@ -18,12 +18,13 @@ passes `--field Ok=applied` or `--field Ok=ignore`.
 """
 
 from collections.abc import Iterator
+from itertools import compress
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.error_names import COMPARISON_FAILED
 from fencepost.histories.foreign.names import normalize_name, spellings
-from fencepost.histories.foreign.operations import ANSWER, HistoryOp
+from fencepost.histories.foreign.operations import ANSWER, HistoryOp, UnclearError
 from fencepost.histories.foreign.outcomes import (
     ATTEMPTS,
     COMMANDS,
@@ -32,11 +33,13 @@ from fencepost.histories.foreign.outcomes import (
     is_error,
     is_not_found,
     is_refusal,
+    is_timeout,
     suggests_failure,
     type_of,
 )
 from fencepost.histories.foreign.time_values import NUMBER, parse_time
 from fencepost.histories.formats.source import Lines
+from fencepost.histories.text.notation import literal
 
 FIELDS = spellings(
     value="val v result res ret retval returnvalue",
@@ -51,6 +54,10 @@ FIELDS = spellings(
 )
 #: Functions whose result is true or false.
 _PREDICATES = ("contains", "check")
+
+
+#: Invocations and completions, and the `Output.ok` of each.
+Batch = tuple[list[HistoryOp], list[bool | None]]
 
 
 class Output(NamedTuple):
@@ -83,15 +90,19 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
     if error is not None:
         if f in QUERIES and is_not_found(error):
             return Output(OK, None, None, fields)
-        if not is_refusal(error):
+        if not is_refusal(error) and (is_timeout(error) or not lines.reading.is_verbatim):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
-        return Output(FAIL if is_refusal(error) else INFO, None, error, fields)
+        return (
+            Output(FAIL, None, error, fields)
+            if is_refusal(error)
+            else Output(INFO, None, _unclear(error, lines) or error, fields)
+        )
     if f in _PREDICATES and value is None:
         return Output(OK, ok if found is None else found, None, fields)
     if f in COMPARISONS and (swapped is False or (applied is None and (ok is False or (value is False and not ok)))):
         return Output(FAIL, None, COMPARISON_FAILED, fields)
     if type_of(applied) != OK:
-        return Output(type_of(applied), None, None, fields)
+        return Output(type_of(applied), None, _unclear(applied, lines) if type_of(applied) == INFO else None, fields)
     if f == "delete" and ok is None and found is None and isinstance(value, int):
         return Output(OK, value, None, fields)
     if (is_command and value is False and ok is not True) or (f in ATTEMPTS and _is_no(ok)):
@@ -107,6 +118,33 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
     return Output(OK, value, None, fields, None if ok is None or found is not None else not _is_no(ok))
 
 
+def own_output(f: str, given: Any, fields: dict[str, Any], beside: dict[str, Any], lines: Lines) -> Output:
+    """Return the outcome for a user's model, which decides what an output means unless there was no answer.
+
+    given, fields: the output as it is written, and with our names. beside: the outcome's fields next to it.
+    """
+    output = output_of(f, fields, lines)
+    if output.type == INFO and not isinstance(output.error, UnclearError):
+        return output
+    outer = output_of(f, beside, lines)
+    if output.type == INFO and outer.type == OK:
+        outer = outer._replace(error=output.error)
+    type_ = OK if isinstance(outer.error, UnclearError) else outer.type
+    return outer._replace(type=type_, result=unwrapped(given) if isinstance(given, dict) else given)
+
+
+def unwrapped(struct: dict[str, Any]) -> Any:
+    """Return the value of a struct that has only the field `value`, None for an empty one, and else the struct."""
+    return next(iter(struct.values()), None) if all(str(name).lower() == "value" for name in struct) else struct
+
+
+def _unclear(error: Any, lines: Lines) -> UnclearError | None:
+    """Return an error that is no known refusal in the form that a user's model is asked about, if it is no timeout."""
+    if not lines.reading.is_verbatim or is_timeout(error):
+        return None
+    return UnclearError(error if isinstance(error, str) else literal(error))
+
+
 def _is_time_limit(value: Any, lines: Lines) -> bool:
     """Return whether the field `timeout` holds the client's setting, such as 5000 or "5s", and not an outcome."""
     time = parse_time(value)
@@ -117,21 +155,19 @@ def _is_no(flag: Any) -> bool:
     return flag is not None and (not flag or suggests_failure(flag))
 
 
-def resolve_ok_fields(ops: Iterator[tuple[HistoryOp, bool | None]], lines: Lines) -> Iterator[HistoryOp]:
+def resolve_ok_fields(batches: Iterator[Batch], lines: Lines) -> Iterator[list[HistoryOp]]:
     """Resolve `Output.ok` and yield the operations. Everything from the first false `ok` on is buffered to the end."""
     sometimes_true: dict[str, None] = {}
     held: list[tuple[HistoryOp, bool | None]] = []
-    for op, ok in ops:
-        if ok:
-            sometimes_true[op.f] = None
-        if held or ok is False:
-            held.append((op, ok))
-        else:
-            yield op
-            if op.type == INVOKE:
-                last_invocation = op
+    last_invocation: Any = None
+    for ops, oks in batches:
+        sometimes_true |= {op.f: None for op in compress(ops, oks)}
+        free = 0 if held else oks.index(False) if False in oks else len(ops)
+        held += zip(ops[free:], oks[free:], strict=True)
+        last_invocation = next((op for op in reversed(ops[:free]) if op.type == INVOKE), last_invocation)
+        yield ops[:free]
     if held:
-        yield from _decided([(last_invocation, None), *held], sometimes_true, lines)
+        yield _decided([(last_invocation, None), *held], sometimes_true, lines)
 
 
 def _decided(

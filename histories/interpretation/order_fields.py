@@ -104,7 +104,7 @@ def account_for_order(ops: Sequence[HistoryOp], used: Collection[str], reading: 
 def is_order_evident(calls: CallTable, reading: ReadContext) -> bool:
     """Return whether `account_for_order` would find nothing in the events of a regular history."""
     first, last = calls.extent.first_time, calls.extent.last_time
-    if first == last:
+    if first == last or (calls.extent.has_intervals and calls.first_extras):
         return not calls.first_extras
     units = {unix_unit(time // (reading.time_scale or 1)) for time in (first, last)}
     return len(units - {None}) < 2 and all(

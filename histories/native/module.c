@@ -2,7 +2,7 @@
 
 #include "reader.h"
 
-enum { INTERFACE = 2 };
+enum { INTERFACE = 3 };
 
 PyObject *type_strings[EVENT_TYPES];
 
@@ -33,7 +33,13 @@ bool append_new(PyObject *list, PyObject *item) {
     return is_added;
 }
 
-static PyModuleDef definition = {PyModuleDef_HEAD_INIT, .m_name = "_reader", .m_size = -1};
+static PyMethodDef functions[] = {
+    {"may_be_free", may_be_free, METH_O, NULL},
+    {"apply_templates", apply_templates, METH_VARARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
+
+static PyModuleDef definition = {PyModuleDef_HEAD_INIT, .m_name = "_reader", .m_size = -1, .m_methods = functions};
 
 PyMODINIT_FUNC PyInit__reader(void) {
     for (int type = 0; type < EVENT_TYPES; type++)

@@ -1,4 +1,4 @@
-/* What the two classes of the extension `_reader` share. */
+/* What the files of the extension `_reader` share. */
 
 #define PY_SSIZE_T_CLEAN
 #include "tokens.h"
@@ -17,3 +17,7 @@ PyObject *named_tuple(PyObject *type, PyObject **items, int count);
 int as_tuple_type(PyObject *given, void *type);
 /* Appends a new reference, which may be NULL after an error. Returns whether that succeeded. */
 bool append_new(PyObject *list, PyObject *item);
+
+/* The module's functions, in templates.c. */
+PyObject *may_be_free(PyObject *module, PyObject *value);
+PyObject *apply_templates(PyObject *module, PyObject *arguments);

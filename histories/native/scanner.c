@@ -4,7 +4,7 @@
 
 #include "reader.h"
 
-enum { CACHED_VALUES = 1 << 13, MOST_CACHED_BYTES = 87 };
+enum { CACHED_VALUES = 1 << 13, MOST_CACHED_BYTES = 87, CACHED_NAMES = 1 << 10 };
 
 /* A recent value with its text. Most values recur, so this saves time and memory. */
 typedef struct {
@@ -21,15 +21,27 @@ typedef struct {
     int shares_collections;
     Line line;
     Cached *cache;
+    PyObject *names[CACHED_NAMES];
 } Scanner;
 
 static PyObject *value_of(Scanner *self, const Token *token);
 
+/* Returns a plain string that is a map's key. There are few, so values do not share their cache, and cannot evict them. */
+static PyObject *name_of(Scanner *self, const Token *token) {
+    Py_ssize_t length = name_length(token);
+    const uint8_t *text = (const uint8_t *)token->start + 1;
+    PyObject **name = &self->names[(size_t)(text[0] * 131 + text[length / 2] * 31 + text[length - 1] * 7 + length) % CACHED_NAMES];
+    if (!*name || PyUnicode_GET_LENGTH(*name) != length || memcmp(PyUnicode_1BYTE_DATA(*name), text, (size_t)length))
+        Py_XSETREF(*name, value_of(self, token));
+    return Py_XNewRef(*name);
+}
+
 /* Adds the entry with this key, and returns whether it is new. */
 static bool add_entry(Scanner *self, PyObject *map, const Token *token) {
-    PyObject *key = token->kind < LIST ? value_of(self, token) : NULL;
+    PyObject *key = token->kind == TEXT ? name_of(self, token) : token->kind < LIST ? value_of(self, token) : NULL;
     if (key && self->line.is_edn && PyUnicode_CheckExact(key)) Py_SETREF(key, PyObject_CallOneArg(self->make_key, key));
-    PyObject *value = key ? value_of(self, token + 1) : NULL;
+    /* The numbers in maps are often times, which would only push the names out of the cache. */
+    PyObject *value = !key ? NULL : token[1].kind == INTEGER ? PyLong_FromLongLong(token[1].number) : value_of(self, token + 1);
     Py_ssize_t size = PyDict_GET_SIZE(map);
     bool is_new = value && !PyDict_SetItem(map, key, value) && PyDict_GET_SIZE(map) > size;
     Py_XDECREF(key);
@@ -161,6 +173,7 @@ static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UN
 
 static void destroy(Scanner *self) {
     for (int at = 0; self->cache && at < CACHED_VALUES; at++) Py_XDECREF(self->cache[at].value);
+    for (int at = 0; at < CACHED_NAMES; at++) Py_XDECREF(self->names[at]);
     PyMem_Free(self->cache);
     PyMem_Free(self->line.tokens);
     Py_DECREF(self->arguments);

@@ -5,6 +5,7 @@
 #include "reader.h"
 
 enum { NONE = -1, RECENT_OBJECTS = 1 << 12, MOST_EVENTS = 1 << 28, CALL_FIELDS = 15, SHAPE_BYTES = 7 };
+enum { PACE = 1 << 10 }; /* operations between two checks of the limits */
 #define NO_TIME INT64_MAX
 
 /* objects: the fields from PROCESS to EXTRA, as positions in the table's list of objects.
@@ -22,7 +23,9 @@ typedef struct {
 
 typedef struct {
     PyObject_HEAD
-    PyObject *event_type, *call_type, *objects;
+    PyObject *event_type, *interval_type, *call_type, *objects;
+    /* Whether the events are the ends of intervals. Each invocation is then followed by its completion. */
+    bool has_intervals;
     /* The positions of recent objects, by a hash of their address. */
     int32_t recent[RECENT_OBJECTS];
     Event *events;
@@ -46,6 +49,10 @@ static inline bool is_nemesis(PyObject *process) {
 
 /* --- events -------------------------------------------------------------------------------------------------------- */
 
+static inline PyObject *type_of_events(const Table *self) {
+    return self->has_intervals ? self->interval_type : self->event_type;
+}
+
 static bool read_integer(PyObject *value, int64_t *number) {
     int overflow = 1;
     if (PyLong_CheckExact(value)) *number = PyLong_AsLongLongAndOverflow(value, &overflow);
@@ -54,7 +61,8 @@ static bool read_integer(PyObject *value, int64_t *number) {
 
 /* Returns whether the event fits the table, which has room for it. */
 static bool add_event(Table *self, PyObject *given) {
-    if ((PyObject *)Py_TYPE(given) != self->event_type || PyTuple_GET_SIZE(given) != EVENT_FIELDS) return false;
+    if (!self->event_count) self->has_intervals = (PyObject *)Py_TYPE(given) == self->interval_type;
+    if ((PyObject *)Py_TYPE(given) != type_of_events(self) || PyTuple_GET_SIZE(given) != EVENT_FIELDS) return false;
     PyObject **fields = &PyTuple_GET_ITEM(given, 0);
     Event event = {.time = NO_TIME};
     int64_t line;
@@ -101,7 +109,7 @@ static PyObject *event_at(Table *self, Py_ssize_t position) {
         [LINE] = PyLong_FromLong(event->line),
     };
     for (int field = PROCESS; field <= EXTRA; field++) items[field] = Py_NewRef(field_of(self, (int32_t)position, field));
-    return named_tuple(self->event_type, items, EVENT_FIELDS);
+    return named_tuple(type_of_events(self), items, EVENT_FIELDS);
 }
 
 /* --- pairing ------------------------------------------------------------------------------------------------------- */
@@ -136,9 +144,58 @@ static bool follows(Table *self, Event *event, const Event *previous) {
     return true;
 }
 
+typedef struct {
+    int64_t time;
+    int32_t event;
+} Start;
+
+static int compare_starts(const void *left, const void *right) {
+    const Start *one = left, *other = right;
+    return one->time == other->time ? one->event - other->event : one->time < other->time ? -1 : 1;
+}
+
+/* Adds the call of an interval, and returns whether it follows the previous one of its process, which `latest` has. */
+static bool add_interval(Table *self, int32_t event, PyObject *latest) {
+    PyObject *process = field_of(self, event, PROCESS), *number = PyDict_GetItem(latest, process);
+    const Event *ends = &self->events[event], *before = number ? &self->events[PyLong_AsLong(number)] : NULL;
+    if (ends[0].type != INVOKE || ends[1].type == INVOKE || ends[1].time == NO_TIME || ends[1].time < ends[0].time)
+        return false;
+    if (before && (before[0].time == ends->time || (before[1].type != INFO && before[1].time > ends->time))) return false;
+    self->calls[self->call_count++] = (Call){event, event + 1, NONE};
+    self->last_time = Py_MAX(self->last_time, ends[1].time);
+    number = PyLong_FromLong(event);
+    bool is_stored = number && !PyDict_SetItem(latest, process, number);
+    Py_XDECREF(number);
+    return is_stored && !PyFloat_Check(field_of(self, event, KEY));
+}
+
+static PyObject *pair_intervals(Table *self, PyObject *first_extras) {
+    int32_t count = self->event_count / 2;
+    Start *starts = PyMem_Malloc((size_t)count * sizeof *starts);
+    PyObject *latest = starts ? PyDict_New() : PyErr_NoMemory();
+    bool is_regular = latest && count && !self->of_nemesis && self->event_count % 2 == 0;
+    for (int32_t at = 0; is_regular && at < self->event_count; at++) {
+        if (at % 2 == 0) starts[at / 2] = (Start){self->events[at].time, at};
+        is_regular = !PyDict_Merge(first_extras, field_of(self, at, EXTRA), false);
+    }
+    if (is_regular) {
+        qsort(starts, (size_t)count, sizeof *starts, compare_starts);
+        self->first_time = self->last_time = starts[0].time;
+        self->unit = 1;
+    }
+    for (int32_t at = 0; is_regular && at < count; at++) is_regular = add_interval(self, starts[at].event, latest);
+    PyMem_Free(starts);
+    Py_XDECREF(latest);
+    long long first = self->first_time, last = self->last_time;
+    if (is_regular && first < last) return Py_BuildValue("iiLLiO", count, 0, first, last, 1, Py_True);
+    self->call_count = 0;
+    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+}
+
 static PyObject *pair(Table *self, PyObject *first_extras) {
     if (!PyDict_Check(first_extras) || self->calls) return PyErr_Format(PyExc_TypeError, "pair once, with a dict");
     if (!(self->calls = PyMem_Malloc((size_t)self->event_count * sizeof *self->calls))) return PyErr_NoMemory();
+    if (self->has_intervals) return pair_intervals(self, first_extras);
     PyObject *open = PyDict_New();
     const Event *previous = NULL;
     bool is_regular = open != NULL, do_indexes_grow = true;
@@ -225,6 +282,53 @@ static PyObject *calls(Table *self, PyObject *arguments) {
     return PyErr_Occurred() ? (Py_XDECREF(batch), NULL) : batch;
 }
 
+static inline bool is_atom(PyObject *value) { return value == Py_None || PyLong_Check(value) || PyUnicode_Check(value); }
+
+/* Returns a field as `frozen` of ../formats/python_values.py does. done: the result for each object of the table. */
+static PyObject *frozen_field(Table *self, int32_t event, PyObject *frozen, PyObject *map_type, PyObject **done) {
+    PyObject *value = field_of(self, event, VALUE), *item;
+    if (is_atom(value)) return Py_NewRef(value);
+    int32_t position = self->events[event].objects[VALUE - PROCESS];
+    PyObject **known = &done[position];
+    if (*known) return Py_NewRef(*known);
+    bool is_flat = PyDict_CheckExact(value);
+    for (Py_ssize_t at = 0; is_flat && PyDict_Next(value, &at, NULL, &item);) is_flat = is_atom(item);
+    *known = PyErr_Occurred() ? NULL : PyObject_CallOneArg(is_flat ? map_type : frozen, value);
+    /* A flat struct equals its frozen copy, so the table need not keep both. */
+    if (*known && is_flat) PyList_SetItem(self->objects, position, Py_NewRef(*known));
+    return *known;
+}
+
+static PyObject *operations(Table *self, PyObject *arguments) {
+    PyObject *type, *frozen, *map_type, *new_names, *spend;
+    int keeps_all_results;
+    if (!PyArg_ParseTuple(arguments, "O&OOO!pO", as_tuple_type, &type, &frozen, &map_type, &PyDict_Type, &new_names,
+                          &keeps_all_results, &spend))
+        return NULL;
+    PyObject **done = PyMem_Calloc((size_t)PyList_GET_SIZE(self->objects), sizeof *done); /* `made` owns them */
+    PyObject *made = done ? PyList_New(0) : PyErr_NoMemory();
+    for (int32_t at = 0; made && at < self->call_count; at++) {
+        const Call *call = &self->calls[at];
+        int outcome = type_of(self, call);
+        if (outcome == FAIL) continue;
+        PyObject *f = field_of(self, call->invocation, F), *new_name = PyDict_GetItem(new_names, f);
+        PyObject *items[] = {
+            moment_of(self, call->invocation),
+            outcome == INFO ? Py_NewRef(Py_None) : moment_of(self, call->completion),
+            Py_NewRef(new_name ? new_name : f),
+            frozen_field(self, call->invocation, frozen, map_type, done),
+            frozen_field(self, outcome == OK || keeps_all_results ? call->completion : NONE, frozen, map_type, done),
+            Py_NewRef(field_of(self, call->invocation, PROCESS)),
+            Py_NewRef(values_of(self, call, false).key),
+        };
+        if (append_new(made, named_tuple(type, items, Py_ARRAY_LENGTH(items))) && PyList_GET_SIZE(made) % PACE == 0)
+            Py_XDECREF(PyObject_CallNoArgs(spend));
+        if (PyErr_Occurred()) Py_CLEAR(made);
+    }
+    PyMem_Free(done);
+    return made;
+}
+
 /* --- kinds of calls ------------------------------------------------------------------------------------------------ */
 
 /* What all calls of one kind have in common. */
@@ -292,7 +396,10 @@ static PyObject *classify(Table *self, PyObject *ignored) {
 /* Keeps for each key the call that is the first to return. Returns whether that succeeded. */
 static bool note_return(const Table *self, int32_t call, PyObject *key, PyObject *first_returns) {
     PyObject *first = PyDict_GetItem(first_returns, key);
-    if (first && self->calls[PyLong_AsLong(first)].completion < self->calls[call].completion) return true;
+    if (first) {
+        int32_t known = self->calls[PyLong_AsLong(first)].completion, own = self->calls[call].completion;
+        if (self->has_intervals ? self->events[known].time <= self->events[own].time : known < own) return true;
+    }
     PyObject *number = PyLong_FromLong(call);
     bool is_stored = number && !PyDict_SetItem(first_returns, key, number);
     Py_XDECREF(number);
@@ -319,11 +426,14 @@ static PyObject *select_calls(Table *self, PyObject *arguments) {
 /* --- the class ----------------------------------------------------------------------------------------------------- */
 
 static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords)) {
-    PyObject *event_type, *call_type;
-    if (!PyArg_ParseTuple(arguments, "O&O&", as_tuple_type, &event_type, as_tuple_type, &call_type)) return NULL;
+    PyObject *event_type, *interval_type, *call_type;
+    if (!PyArg_ParseTuple(arguments, "O&O&O&", as_tuple_type, &event_type, as_tuple_type, &interval_type, as_tuple_type,
+                          &call_type))
+        return NULL;
     Table *self = (Table *)type->tp_alloc(type, 0);
     if (!self) return NULL;
     self->event_type = Py_NewRef(event_type);
+    self->interval_type = Py_NewRef(interval_type);
     self->call_type = Py_NewRef(call_type);
     /* The list has a first object, because all of `recent` refers to that at the start. */
     if (!(self->objects = Py_BuildValue("[O]", Py_None))) Py_CLEAR(self);
@@ -332,6 +442,7 @@ static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UN
 
 static void destroy(Table *self) {
     Py_DECREF(self->event_type);
+    Py_DECREF(self->interval_type);
     Py_DECREF(self->call_type);
     Py_XDECREF(self->objects);
     PyMem_Free(self->events);
@@ -343,6 +454,7 @@ static PyMethodDef methods[] = {
     {"extend", (PyCFunction)extend, METH_O, NULL},
     {"pair", (PyCFunction)pair, METH_O, NULL},
     {"calls", (PyCFunction)calls, METH_VARARGS, NULL},
+    {"operations", (PyCFunction)operations, METH_VARARGS, NULL},
     {"classify", (PyCFunction)classify, METH_O, NULL},
     {"select", (PyCFunction)select_calls, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},

@@ -15,6 +15,7 @@ from docs.transcripts import follow
 QUICK = {
     "README.md": "A failure",
     "docs/histories/check.md": "",
+    "docs/histories/porcupine.md": "",
     "docs/protocol/schedules-and-workloads.md": "Write a schedule",
     "docs/results/verdicts.md": "",
 }

@@ -8,6 +8,7 @@ compares them with another build of the reader, such as one with sanitizers.
 import gzip
 import importlib.util
 import io
+import json
 import sys
 import tempfile
 from collections.abc import Callable
@@ -17,7 +18,9 @@ from typing import Any
 from unittest import mock
 
 from fencepost import check_history
-from fencepost.checkers.linearizability import linearizable
+from fencepost.checkers.linearizability import Inconsistent, Operation
+from fencepost.checkers.linearizability.check import analyse
+from fencepost.checkers.linearizability.models import SequentialModel
 from fencepost.histories import compiled, tables
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.foreign.operations import HistoryOp
@@ -177,9 +180,52 @@ def compare_checks(folder: Path, seed: int) -> str:
     choices = [{"initial": 0}, {"per_key": True}, {"functions": {"cas": "ignore"}}, {"fields": {"node": "ignore"}}]
     choices += [{"options": {"negative_answers": choice}} for choice in ("check", "ignore")]
     options = random.choice([{}, random.choice(choices)])
+    return _compare_check(seed, path, model, options)
 
+
+class _LastArgument(SequentialModel):
+    name = "last-argument"
+
+    def step(self, state: Any, operation: Operation) -> Any:
+        return Inconsistent("it is unlucky") if operation.result == -7 else repr(operation.argument)
+
+
+class _RawLastArgument(_LastArgument):
+    raw_values = True
+
+
+def compare_intervals(folder: Path, seed: int) -> str:
+    """Like `compare_checks`, for Porcupine's format with a few odd values, and also for models of a user."""
+    random, held, lines = Random(seed), 0, []
+    odd_values = [*_ATOMS, -1, 2**63 - 1, "ErrMaybe", "ErrFenced", "ErrNoKey", [1, 2], {"a": [1]}, [], {}]
+    more = random.choice([{}, {}, {"Err": ""}, {"Ok": True}, {"Ok": False}, {"Unknown": False}, {"Node": 3}])
+    for number in range(1, 40):
+        asked = random.choice(
+            [{"Op": "Read"}, {"Op": "write", "Value": random.randrange(4)}, {"Op": "cas", "From": held, "To": 2}]
+        )
+        held = asked.get("To", asked.get("Value", held))
+        asked["Key"], answer = "x", {"Value": held * (asked["Op"] == "Read"), **more}
+        line = {
+            "ClientId": number % 3,
+            "Input": asked,
+            "Call": 10 * number,
+            "Output": answer,
+            "Return": 10 * number + 20,
+        }
+        if random.random() < 0.04:
+            struct = random.choice([line, asked, answer, answer])
+            struct[random.choice(list(struct))] = random.choice(odd_values)
+        lines.append(line | line.pop("Input") if seed % 5 == 0 and isinstance(line["Input"], dict) else line)
+    random.shuffle(lines)
+    text = json.dumps(lines) if seed % 7 == 0 else "".join(json.dumps(line) + "\n" for line in lines)
+    (path := folder / "history").write_text(text)
+    model = random.choice(["cas-register", "etcd", _LastArgument, _RawLastArgument])
+    return _compare_check(seed, path, model, {"initial": 0} if isinstance(model, str) else {})
+
+
+def _compare_check(seed: int, path: Path, model: Any, options: dict[str, Any]) -> str:
     def check() -> dict[str, Any]:
-        with mock.patch("fencepost.harness.results.checking.objects.linearizable", wraps=linearizable) as search:
+        with mock.patch("fencepost.harness.results.checking.objects.analyse", wraps=analyse) as search:
             data = check_history(path, model, explain=True, **options).data
         return data | {"elapsed_s": 0, "searched": [repr(list(call.args[0])) for call in search.call_args_list]}
 
@@ -191,4 +237,4 @@ if __name__ == "__main__":
     assert compiled.extension()
     with tempfile.TemporaryDirectory() as name:
         for seed in range(int(sys.argv[2])):
-            (compare_lines if seed % 4 else compare_checks)(Path(name), seed)
+            (compare_checks, compare_intervals, compare_lines, compare_lines)[seed % 4](Path(name), seed)

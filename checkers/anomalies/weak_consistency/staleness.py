@@ -19,6 +19,8 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS
 from fencepost.checkers.linearizability.models import make_model
 from fencepost.histories.errors import InputError
+from fencepost.histories.foreign.logical_time import PLAIN_CLOCK, Clock
+from fencepost.histories.formats.times import FIRST_TIME
 from fencepost.histories.pairing import INFO, OK, Call
 from fencepost.histories.text.notation import literal
 
@@ -27,17 +29,18 @@ NAME = "bounded-staleness"
 _READS = ("read", "sync-read")
 
 
-def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[Operation]:
+def within(operations: Iterable[Operation], bound: int, clock: Clock = PLAIN_CLOCK) -> list[Operation]:
     """Return the operations with each read starting `bound` earlier.
 
-    unit: how many ticks of `call` and `ret` make one unit of the history's times, in which the bound is given.
+    clock: converts `call` and `ret` to the history's times, in whose unit the bound is given.
     """
     if not bound:
         return list(operations)
-    return [
-        operation._replace(call=(operation.call // unit - bound) * unit) if operation.f in _READS else operation
-        for operation in operations
-    ]
+
+    def earlier(read: Operation) -> Operation:
+        return read._replace(call=max(clock.moment(clock.time(read.call) - bound), FIRST_TIME))
+
+    return [earlier(operation) if operation.f in _READS else operation for operation in operations]
 
 
 def analyse(
@@ -64,18 +67,18 @@ def analyse(
         versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
         name = "versioned-register" if versioned else "cas-register"
         model, operations = make_model(name, initial), OBJECTS[name].read(paced(calls, limits.spend))
-        unit = calls[0].clock.unit if calls else 1
+        clock = calls[0].clock if calls else PLAIN_CLOCK
         times = [time for operation in operations for time in (operation.call, operation.ret) if time is not None]
-        longest = (max(times, default=0) - min(times, default=0)) // unit + 1
+        longest = clock.time(max(times, default=0)) - clock.time(min(times, default=0)) + 1
         bound = longest if staleness is None else staleness
-        analysis = linearizable(within(operations, bound, unit), model, budget=budget)
+        analysis = linearizable(within(operations, bound, clock), model, budget=budget)
         anomalies = _anomalies(analysis, calls, staleness)
         if analysis.undecided:
             raise Exhausted(analysis.undecided[0].reason)
         _count(calls, evidence)
         evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
         if staleness is None and not anomalies and not evidence.reasons:
-            oldest = _oldest(operations, model, longest, unit, limits)
+            oldest = _oldest(operations, model, longest, clock, limits)
             notes.append(f"no read is older than {oldest}, in the unit of the history's times")
     except Exhausted as exhausted:
         evidence.gap(f"the age of the oldest read was not found within {exhausted}")
@@ -90,7 +93,7 @@ def _count(calls: Sequence[Call], evidence: Evidence) -> None:
             evidence.check("reads")
 
 
-def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, budget: Budget) -> int:
+def _oldest(operations: list[Operation], model: Model, longest: int, clock: Clock, budget: Budget) -> int:
     """Return the smallest bound that all keys satisfy, at most `longest`. Raises Exhausted if the budget runs out."""
     oldest = 0
     by_key: dict[Hashable, list[Operation]] = {}
@@ -101,7 +104,7 @@ def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, 
         low, high, middle = oldest, longest, oldest
         while low < high:
             budget.spend(0)
-            if _decided(within(by_key[key], middle, unit), model, budget).counterexamples:
+            if _decided(within(by_key[key], middle, clock), model, budget).counterexamples:
                 low = middle + 1
             else:
                 high = middle

@@ -16,7 +16,7 @@ state. The search verifies the hints on every transition that it computes, and r
 """
 
 from collections.abc import Hashable
-from typing import Any
+from typing import Any, Literal
 
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
@@ -61,6 +61,12 @@ def splits_by_key(model: object) -> bool:
     return getattr(getattr(model, "partition", None), "__func__", None) is SequentialModel.partition
 
 
+def described(model: object, method: Literal["describe_operation", "describe_state"], value: Any) -> str:
+    """Return the model's own text for an operation or a state, or "" if it has none."""
+    text = getattr(model, method)(value) if hasattr(model, method) else None
+    return "" if text is None else str(text)
+
+
 def initial_state(model: Any, part: Hashable) -> Any:
     """Return the state in which one part begins."""
     return model.init_part(part) if hasattr(model, "init_part") else model.init()
@@ -72,7 +78,7 @@ def unknown_function(operation: Operation, model: str) -> Inconsistent:
 
 
 def rank(value: Any) -> tuple[int, Any]:
-    """A sort key over the plain values of histories: None, numbers, strings, then tuples element by element."""
+    """A sort key over the plain values of histories: None, numbers, strings, then tuples and maps by their items."""
     if value is None:
         return (0, 0)
     if isinstance(value, int | float):
@@ -81,4 +87,6 @@ def rank(value: Any) -> tuple[int, Any]:
         return (2, value)
     if isinstance(value, tuple):
         return (3, tuple(rank(element) for element in value))
-    return (4, repr(value))
+    if isinstance(value, dict):
+        return (4, rank(tuple(value.items())))
+    return (5, repr(value))

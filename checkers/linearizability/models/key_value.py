@@ -116,7 +116,7 @@ def _content(initial: Any) -> tuple[tuple[Any, Any], ...]:
         return ()
     if not isinstance(initial, dict):
         raise ValueError(f"kv starts with a map of its keys to their values, not with {literal(initial)}")
-    return hashable(initial)  # type: ignore[no-any-return]
+    return tuple(hashable(initial).items())
 
 
 def _get_or_delete(call: Call) -> Operation | None:

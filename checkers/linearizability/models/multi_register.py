@@ -59,7 +59,7 @@ def make(initial: Any = None) -> MultiRegister:
         raise ValueError(
             f"multi-register starts with a map of its registers to their values, not with {literal(initial)}"
         )
-    return MultiRegister(initial=hashable(initial or {}))
+    return MultiRegister(initial=tuple(hashable(initial or {}).items()))
 
 
 def _txn(call: Call) -> Operation | None:

@@ -59,7 +59,7 @@ class Nondeterministic(SequentialModel):
     """Turns a `Choice` into a model. Its state is the tuple of possible states, sorted by their repr."""
 
     choice: Choice
-    _has_readonly: bool = field(init=False, repr=False, compare=False)
+    _has_readonly: bool = field(default=False, init=False, repr=False, compare=False)
     has_state_sets: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
@@ -80,15 +80,16 @@ class Nondeterministic(SequentialModel):
 
     def step(self, state: Any, operation: Operation) -> Step:
         """The operation is illegal only if it is illegal in every possible state."""
-        if len(state) == 1 and not operation.crashed:  # the usual case, which needs no merging
+        if len(state) == 1:  # the usual case, which needs no merging
             stepped = self.choice.step(state[0], operation)
             if type(stepped) is list:
                 if not stepped:
                     return _NO_NEXT_STATE
-                if len(stepped) == 1 and stepped[0] is state[0]:
-                    return state
-                if len(stepped) == 1 and not self._has_readonly:
-                    return (stepped[0],)
+                if len(stepped) == 1:
+                    if stepped[0] is state[0]:
+                        return state
+                    if not self._has_readonly or not self.readonly(operation):
+                        return (stepped[0],)
             return stepped if isinstance(stepped, Inconsistent) else self._merged(state, operation, [stepped])
         return self._merged(state, operation, map(self.choice.step, state, repeat(operation)))
 

@@ -21,6 +21,7 @@ from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.errors import HistoryError, LineError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import normalize_name, synonyms
+from fencepost.histories.formats.python_values import FrozenMap
 from fencepost.histories.interpretation.answers import Checkable, has_answers
 from fencepost.histories.interpretation.completions import REPEATING, is_plain_completion
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
@@ -253,14 +254,14 @@ _PLAIN = frozenset({int, str, type(None)})
 
 
 def hashable(value: Any) -> Any:
-    """Return a hashable form of plain data: sequences and sets become tuples, and maps become tuples of pairs."""
+    """Return a hashable form of plain data: sequences and sets become tuples, and maps become `FrozenMap`s."""
     kind = value.__class__
     if kind is int or kind is str or value is None:  # fast path for the most common values
         return value
     if isinstance(value, (list, tuple)):
         return tuple(value) if _PLAIN.issuperset(map(type, value)) else tuple(hashable(element) for element in value)
     if isinstance(value, dict):
-        return tuple(sorted(((hashable(key), hashable(held)) for key, held in value.items()), key=rank))
+        return FrozenMap(sorted(((hashable(key), hashable(held)) for key, held in value.items()), key=rank))
     if isinstance(value, set | frozenset):
         return tuple(sorted((hashable(element) for element in value), key=rank))
     return value

@@ -147,6 +147,16 @@ static int spread_classes(History *history) {
     return 0;
 }
 
+/* As `Contract.view` in ../contract.py. */
+static PyObject *view_of(const History *history, PyObject *operation, int crashed) {
+    PyObject *view = PyType_GenericAlloc((PyTypeObject *)PyTuple_GET_ITEM(history->view_types, crashed), FIELDS);
+    for (int i = 0; view && i < FIELDS; i++) PyTuple_SET_ITEM(view, i, Py_NewRef(PyTuple_GET_ITEM(operation, i)));
+#if PY_VERSION_HEX >= 0x030E0000
+    if (view) ((PyTupleObject *)view)->ob_hash = -1;
+#endif
+    return view;
+}
+
 static int class_of(History *history, Py_ssize_t place, PyObject **fields) {
     Memo *memo = history->memo;
     int crashed = history->ret[place] == NEVER;
@@ -166,7 +176,7 @@ static int class_of(History *history, Py_ssize_t place, PyObject **fields) {
         if (is_same) return is_same < 0 ? FAILED : number;
     }
     PyObject *operation = operation_at(history, place);
-    if (operation && history->view) Py_SETREF(operation, PyObject_CallOneArg(history->view, operation));
+    if (operation && history->view_types) Py_SETREF(operation, view_of(history, operation, crashed));
     int number = operation ? memo_add_class(memo, operation, hash) : FAILED;
     Py_XDECREF(operation);
     if (number >= 0) history->classes[at] = number + 1;
@@ -218,8 +228,8 @@ int classify(History *history) {
 /* --- setup and cleanup -------------------------------------------------------------------------------------------- */
 
 static int open_contract(History *history) {
-    history->view = PyObject_GetAttrString(history->contract, "view");
-    PyObject *joined = history->view ? PyObject_GetAttrString(history->contract, "joined") : NULL;
+    history->view_types = PyObject_GetAttrString(history->contract, "view_types");
+    PyObject *joined = history->view_types ? PyObject_GetAttrString(history->contract, "joined") : NULL;
     if (joined) history->joined = PyLong_AsLong(joined);
     Py_XDECREF(joined);
     return PyErr_Occurred() ? FAILED : 0;
@@ -264,7 +274,7 @@ void close_history(History *history) {
     Py_XDECREF(history->part_numbers);
     Py_XDECREF(history->parts);
     Py_XDECREF(history->partition);
-    Py_XDECREF(history->view);
+    Py_XDECREF(history->view_types);
     PyMem_Free(history->call);
     PyMem_Free(history->ret);
     PyMem_Free(history->class_of);

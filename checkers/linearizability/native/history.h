@@ -11,7 +11,7 @@ typedef struct {
     Py_buffer times[2];
     int has_columns, has_times[2];
     PyObject *model, *effect, *init_part, *spend, *partition;
-    PyObject *contract, *view; /* for a user's model, its Contract and that's method `view`; otherwise NULL */
+    PyObject *contract, *view_types; /* for a user's model, its Contract and the classes of its views; otherwise NULL */
     int per_key, by_key;
     long joined; /* one bit for each further field in which the operations of a class are equal */
     Py_ssize_t count;

@@ -90,7 +90,7 @@ typedef struct {
     size_t places, used;
     uint64_t asked, stamp; /* counts of model calls, with one for each state of a set, and of expansions */
     int has_state_sets; /* see ../operation.py */
-    /* For a user's model, its Contract (../contract.py) and two of that's attributes. Otherwise NULL. */
+    /* For a user's model, its Contract (../contract.py) and two attributes of it. Otherwise NULL. */
     PyObject *contract, *checked_step, *immutable_types;
 } Memo;
 

@@ -43,6 +43,7 @@ from fencepost.harness.results.checking.models import (
 from fencepost.harness.results.checking.objects import check_object
 from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
 from fencepost.harness.results.checking.own_models import as_users_code
+from fencepost.harness.results.checking.questions import Questions
 from fencepost.harness.results.checking.recordings import gap_of_answers, gap_of_faults
 from fencepost.harness.results.checking.request import CheckRequest, model_options, without_answers_option
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -114,6 +115,7 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         negative_answers=negative_answers,
         shares_values=True,
         is_verbatim=isinstance(request.reader, VerbatimReader),
+        is_raw=isinstance(request.reader, VerbatimReader) and request.reader.is_raw,
     )
     reading = new_reading()
     outcome = CheckOutcome(
@@ -261,30 +263,38 @@ def _check(
             reading.gap(f"--field {name}.result={meaning}: the history has no such function; correct the option")
     outcome.is_recording, faults = reading.is_recording, list(outcome.nemesis.values())
     silence = gap_of_answers(calls, faults) if reading.is_recording else None
+    questions = None
+    if request.own is not None and isinstance(request.reader, VerbatimReader) and not reading.is_recording:
+        questions = Questions(request.own, request.reader, calls, request.options, reading)
+        request = replace(request, own_reader=questions.assumed)
     _check_calls(request, calls, options, reading, budget, outcome)
     if silence is not None:
         outcome.evidence.gaps = [silence]
     if reading.is_recording and (refusal := gap_of_faults(faults)):
         outcome.evidence.gap(refusal)
 
-    def is_violated(**changes: Any) -> bool:
+    def is_violated(reader: VerbatimReader | None = request.own_reader, **changes: Any) -> bool:
         """Check the history again with another meaning of its results. Raises Exhausted if undecided."""
         other, again = (
             replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
             CheckOutcome({}),
         )
-        _check_calls(request, calls, options, other, budget, again)
+        _check_calls(replace(request, own_reader=reader), calls, options, other, budget, again)
         budget.spend(0)
         if again.data.get("undecided") and not again.violated:
             raise Exhausted("the memory limit")
         return again.violated
 
-    if reading.doubts and not outcome.data.get("undecided"):
+    if (reading.doubts or questions) and not outcome.data.get("undecided"):
         # Until the other meanings agree, there is no violation to show.
         first, outcome.violated = copy(outcome), False
         outcome.data = outcome.data | {"violations": [], "words": ""}
-        if gap := disagreement(
-            reading.doubts, first.violated, lambda own: is_violated(names=reading.names.with_results(own))
+        if (
+            gap := questions.first(first.violated, is_violated)
+            if questions
+            else disagreement(
+                reading.doubts, first.violated, lambda own: is_violated(names=reading.names.with_results(own))
+            )
         ):
             reading.gap(gap)
         else:

@@ -1,4 +1,4 @@
-"""Gives the operations of a counterexample the indexes and the times that they have in the history.
+"""Gives the operations of a counterexample the lines, the indexes and the times that they have in the history.
 
 The search knows an operation only by its moments, which order events with equal times (see `logical_time`).
 """
@@ -10,6 +10,7 @@ from dataclasses import replace
 from operator import attrgetter
 
 from fencepost.checkers.linearizability.counterexample import MAX_PRINTED, Counterexample, Frontier, LocatedOperation
+from fencepost.checkers.linearizability.models.base import described
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.logical_time import PLAIN_CLOCK
@@ -25,6 +26,8 @@ class Locator:
 
     def __init__(self, calls: Sequence[Call], model: Model, reading: ReadContext) -> None:
         self._calls, self._model = calls, model
+        self._has_indexes = reading.has_indexes
+        self._has_lines = has_lines(calls) and not reading.is_recording
         self._clock = calls[0].clock if calls else PLAIN_CLOCK
         self.time = TimeWriter(self._clock, reading, *((calls[0].call, calls[-1].call) if calls else (0, 0)))
 
@@ -45,6 +48,7 @@ class Locator:
     def _frontier(self, frontier: Frontier) -> Frontier:
         return replace(
             frontier,
+            state_text=described(self._model, "describe_state", frontier.state),
             taken=tuple(map(self._operation, frontier.taken)),
             pending=tuple(map(self._operation, frontier.pending)),
             crashed_used=tuple(map(self._operation, frontier.crashed_used)),
@@ -66,10 +70,23 @@ class Locator:
         located = LocatedOperation(self.time(operation.call), ret, *operation[2:])
         located.is_query = self._model.readonly(operation)
         located.has_times = self.time.has_times
+        located.text = described(self._model, "describe_operation", operation)
         number = bisect_left(self._calls, operation.call, key=attrgetter("call"))
         while number < len(self._calls) and (call := self._calls[number]).call == operation.call:
             if call.process == operation.process:
                 located.indexes = call.index, call.completion_index
+                located.line = call.line if self._has_lines else 0
+                if not self._has_indexes:
+                    located.place = f"line {call.line}" if self._has_lines else self._in_array(call)
                 break
             number += 1
         return located
+
+    def _in_array(self, call: Call) -> str:
+        """Return the place of a call in a file of one line. Porcupine's operations have times, unlike its events."""
+        return f"line {call.line}, element {(call.index // 2 if self.time.has_times else call.index) + 1}"
+
+
+def has_lines(calls: Sequence[Call]) -> bool:
+    """Return whether the lines distinguish the calls. Go writes a whole array on one line."""
+    return len(calls) < 2 or calls[0].line != calls[-1].line

@@ -5,13 +5,14 @@ from dataclasses import replace
 
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.linearizability.check import SearchOptions, analyse, search_engine
 from fencepost.checkers.linearizability.evidence import EvidenceTally
 from fencepost.checkers.linearizability.models import make_model
 from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
-from fencepost.checkers.linearizability.operation import GrowingColumns, Operation
+from fencepost.checkers.linearizability.operation import GrowingColumns, Model, Operation
 from fencepost.harness.results.checking.initial_values import suggest_initial
 from fencepost.harness.results.checking.locations import Locator
+from fencepost.harness.results.checking.model_code import ModelCode
 from fencepost.harness.results.checking.outcome import CheckOutcome, SearchedHistory, gc_disabled
 from fencepost.harness.results.checking.own_models import REJECTS_NOTHING, can_reject
 from fencepost.harness.results.checking.recordings import gap_of_updates
@@ -32,30 +33,34 @@ def check_object(
     """
     whole = request.per_key is False
     model = make_model(request.model, reading.initial, whole) if request.own is None else request.own
-    if whole and request.own is not None and any(call.key is not None for call in calls):
-        raise InputError(
-            "--whole: a model's `step` must not use the field key; move it into the value, or remove --whole"
-        )
+    if whole and request.own is not None:
+        _check_whole(model, calls)
     reader = request.reader
     if reader is None or (reading.is_recording and not isinstance(reader, VerbatimReader)):
         reader = VerbatimReader()
-    operations: GrowingColumns | list[Operation] = GrowingColumns() if isinstance(calls, CallTable) else []
+    operations: GrowingColumns | list[Operation] = (
+        GrowingColumns() if isinstance(calls, CallTable) and request.own is None else []
+    )
     tally = EvidenceTally(model)
     with gc_disabled():
         for batch in reader.batches(calls, reading, request.per_key):
             operations.extend(batch)
             tally.add(batch, batch.failed)
     outcome.evidence = evidence = tally.evidence(operations)
-    analysis = linearizable(
-        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
-    )
-    outcome.violated = analysis.verdict == INVALID
     locator = Locator(calls, model, reading)
+    options = SearchOptions(not whole, budget, search_engine(request.engine), file_time=locator.time.file_time())
+    analysis, contract = analyse(operations, model, options)
+    outcome.violated, is_whole = analysis.verdict == INVALID, whole and not hasattr(model, "as_whole")
+    if contract is not None:
+        model = contract.model
+        locator = Locator(calls, model, reading)
     outcome.searched = SearchedHistory(
         calls=calls,
         operations=operations,
         model=model,
-        is_whole=whole and not hasattr(model, "as_whole"),
+        is_whole=is_whole,
+        is_users=contract is not None,
+        has_indexes=reading.has_indexes,
         counterexamples=dict(analysis.counterexamples),
         analysis=analysis,
         time=locator.time,
@@ -67,7 +72,7 @@ def check_object(
     elif analysis and not evidence.gaps:
         if reading.is_recording and (gap := gap_of_updates(calls, operations, model)):
             evidence.gap(gap)
-        elif isinstance(request.reader, VerbatimReader) and not can_reject(model, operations):
+        elif isinstance(request.reader, VerbatimReader) and not can_reject(model, operations, budget.spend):
             evidence.gap(REJECTS_NOTHING)
     for number, (part, counterexample) in enumerate(analysis.counterexamples):
         if not request.orders and not request.explain:
@@ -86,3 +91,10 @@ def check_object(
         "operations": len(calls),
         "judged": analysis.operations,
     }
+
+
+def _check_whole(model: Model, calls: Sequence[Call]) -> None:
+    """Raise InputError if a user's model would take the operations on all keys for those on one."""
+    knows_keys = hasattr(model, "as_whole") or "key" in ModelCode(model).attributes
+    if not knows_keys and any(call.key is not None for call in calls):
+        raise InputError("--whole: your model does not read the field key; let `step` read it, or remove --whole")

@@ -23,6 +23,8 @@ class SearchedHistory:
     """A history that was checked for linearizability.
 
     is_whole: the operations were checked as one object, and not split by key with the model's `partition`.
+    is_users: the model has code of the user.
+    has_indexes: False if the file's operations are known only by their lines.
     counterexamples: one for each key that is not linearizable. Like `calls` and `operations`, they have the logical
         times that the search uses.
     analysis: the result for the user, whose counterexamples have the times of the file.
@@ -32,6 +34,8 @@ class SearchedHistory:
     operations: Sequence[Operation]
     model: Model
     is_whole: bool
+    is_users: bool
+    has_indexes: bool
     counterexamples: dict[Hashable, Counterexample]
     analysis: Analysis
     time: TimeWriter

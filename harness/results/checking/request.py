@@ -18,6 +18,7 @@ from fencepost.harness.results.checking.models import (
     negative_answers_of,
 )
 from fencepost.harness.results.checking.own_models import reader_for
+from fencepost.harness.results.checking.questions import error_options
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS
 from fencepost.histories.foreign.names import NameMapping
@@ -43,6 +44,7 @@ class CheckRequest:
     explain: put the full counterexample into the report's `words`.
     names: the `--field` and `--function` options.
     orders: list the legal orders of each counterexample, which may be as long as the history.
+    own_reader: the reader for `own`, once the history has shown its functions and errors.
     """
 
     source: Path | str | RecordedHistory
@@ -57,12 +59,13 @@ class CheckRequest:
     names: NameMapping = field(default_factory=NameMapping)
     own: Model | None = None
     orders: bool = True
+    own_reader: VerbatimReader | None = None
 
     @property
     def reader(self) -> Reader | VerbatimReader | None:
         """The reader that converts the calls for a check of linearizability; None for an anomaly model."""
         if self.own is not None:
-            return reader_for(self.own)
+            return self.own_reader or reader_for(self.own)
         return MODELS[self.model].read if self.model in MODELS else None
 
     @property
@@ -101,9 +104,10 @@ def model_options(request: CheckRequest) -> dict[str, Any]:
     if request.own is not None:
         if request.initial is not None:
             raise InputError("--initial: your model's `init` gives the initial state; remove --initial")
-        if request.options or request.names.result_meanings:
-            given = f"--option {request.options[0]}" if request.options else "--field FUNCTION.result"
-            raise InputError(f"{given}: this is for built-in models; remove it")
+        if request.names.result_meanings:
+            raise InputError("--field FUNCTION.result: this is for built-in models; remove it")
+        if error_options(request.options) and not isinstance(request.reader, VerbatimReader):
+            raise InputError(f"--option {request.options[0]}: your model is read like a built-in one; remove it")
         return {}
     if request.model not in MODELS:
         model = anomaly_models()[request.model]

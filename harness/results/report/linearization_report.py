@@ -4,15 +4,18 @@ The page's data are the fields of `_Key` and the other tuples here, as JSON list
 of the page, because only their order matters, and JavaScript's numbers cannot hold nanoseconds since 1970.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from dataclasses import replace
 from itertools import islice, takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.checkers.linearizability.models.base import described
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.linearizability.orders import LegalOrder, PartModel, legal_orders
+from fencepost.harness.results.checking.locations import has_lines
 from fencepost.harness.results.checking.outcome import CheckOutcome, SearchedHistory
 from fencepost.harness.results.report.nemesis_spans import fault_spans
 from fencepost.harness.results.report.page import packed, page
@@ -41,6 +44,7 @@ class _Row(NamedTuple):
     invocation_index: int
     completion_index: int | None
     error: str | None
+    line: int
 
 
 class _Order(NamedTuple):
@@ -48,11 +52,13 @@ class _Order(NamedTuple):
 
     shared: how many steps at its start equal those of the key's first order. They are not stored again.
     steps: the steps after those, each as (the operation's row, the model's state after it).
+    message: the headline while this order is drawn, if the violation's reason depends on the order.
     """
 
     shared: int
     steps: list[tuple[int, str]]
     remaining: list[tuple[int, str]]
+    message: str | None = None
 
 
 class _Key(NamedTuple):
@@ -105,6 +111,8 @@ def linearization_page(searched: SearchedHistory, outcome: CheckOutcome) -> str:
         "verdict": checked["verdict"],
         "facts": f"{count(checked['operations'], 'operation')} · {count(len(parts), 'key')}",
         "notes": notes,
+        "has_lines": has_lines(searched.calls) and not outcome.is_recording,
+        "has_indexes": searched.has_indexes or not has_lines(searched.calls),
         "packed": packed({"keys": keys, "faults": faults, "times": [str(time(moment)) for moment in ranks]}),
     }
     return page(f"{data['title']} - Fencepost", data, "linearization.html", _SCRIPTS, styles=("linearization.css",))
@@ -164,7 +172,7 @@ class _KeyWriter:
         self._undecided = {undecided.part for undecided in searched.analysis.undecided}
 
     def key(self, part: Hashable, members: list[_Member], shown: list[_Member]) -> _Key:
-        model = PartModel(self._searched.model, part)
+        model = PartModel(self._searched.model, part, self._searched.operations if self._searched.is_users else ())
         numbers = {operation: number for number, (_, operation) in enumerate(shown) if operation is not None}
         counterexample = self._searched.counterexamples.get(part)
         verdict: Verdict = "unknown" if counterexample or self._undecided & {part, None} else "valid"
@@ -175,22 +183,34 @@ class _KeyWriter:
         if verdict != "unknown":
             operations = [operation for _, operation in members if operation is not None]
             orders = legal_orders(operations, model, counterexample, self._budget.spend)
+        written = _with_states(orders, model, numbers, self._state_text)
+        if counterexample is not None and counterexample.frontiers and verdict == "invalid":
+            written = [
+                one._replace(message=replace(self._located[part], reasons=(order.remaining[0][1],)).words(part))
+                for one, order in zip(written, orders, strict=True)
+            ]
+            message = written[0].message if written else message
         return _Key(
             name=None if part is None else _clipped(literal(part)),
             verdict=verdict,
             message=message,
             rows=[self._row(call, operation) for call, operation in shown],
-            initial=_state_text(model.init()) if len(shown) == len(members) else "…",
-            orders=_with_states(orders, model, numbers),
+            initial=self._state_text(model.init()) if len(shown) == len(members) else "…",
+            orders=written,
             failing=None if failing is None else numbers.get(failing),
             related=related,
         )
+
+    def _state_text(self, state: Any) -> str:
+        return _clipped(described(self._searched.model, "describe_state", state)) or _state_text(state)
 
     def _row(self, call: Call, operation: Operation | None) -> _Row:
         if operation is None:
             text, outcome = Operation(0, None, call.f, call.argument).words(), "fail"
         else:
-            text = operation.words(is_query=operation.result is None and self._searched.model.readonly(operation))
+            text = described(self._searched.model, "describe_operation", operation) or operation.words(
+                is_query=operation.result is None and self._searched.model.readonly(operation)
+            )
             outcome = INFO if operation.crashed else OK
         return _Row(
             process=str(call.process),
@@ -201,10 +221,13 @@ class _KeyWriter:
             invocation_index=call.index,
             completion_index=call.completion_index,
             error=None if call.error is None else _clipped(literal(call.error)),
+            line=call.line,
         )
 
 
-def _with_states(orders: Sequence[LegalOrder], model: PartModel, numbers: dict[Operation, int]) -> list[_Order]:
+def _with_states(
+    orders: Sequence[LegalOrder], model: PartModel, numbers: dict[Operation, int], text_of: Callable[[Any], str]
+) -> list[_Order]:
     """Add the model's state to each step of the linearizations. A shared prefix is computed only once."""
     departures = [
         len(list(takewhile(lambda pair: pair[0] == pair[1], zip(orders[0].steps, order.steps, strict=False))))
@@ -218,7 +241,7 @@ def _with_states(orders: Sequence[LegalOrder], model: PartModel, numbers: dict[O
         steps = []
         for position, state in enumerate(model.states(before, order.steps[start:]), start):
             if (number := numbers.get(order.steps[position])) is not None:
-                steps.append((number, _state_text(state)))
+                steps.append((number, text_of(state)))
             if not written and position + 1 in departures:
                 prefixes[position + 1] = state, len(steps)
         remaining = [(numbers[operation], _clipped(why)) for operation, why in order.remaining if operation in numbers]

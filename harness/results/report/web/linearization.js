@@ -1,6 +1,7 @@
 "use strict";
 /* The page of a check for linearizability: the choice of a key and an order, the picture, and the argument as tables.
-   Its data: {title, verdict, facts, notes, packed: {keys, faults, times}}; see `linearization_report.py`. */
+   Its data: {title, verdict, facts, notes, has_lines, has_indexes, packed: {keys, faults, times}};
+   see `linearization_report.py`. */
 
 const VERDICTS = {valid: "linearizable", invalid: "not linearizable", unknown: "undecided", all: "without an order"};
 /** The table has so many of an order's last steps, and the picture opens on at least so many completed operations. */
@@ -74,11 +75,17 @@ function roleOf(bar) {
   return bar.outcome === "info" && initial !== null ? "It need not take effect, and in this order it does not." : "";
 }
 
+/** The numbers by which the file knows an operation. Porcupine's format has only lines. */
+function numbersOf(bar) {
+  return report.has_indexes ? [bar.index, bar.completionIndex] : [bar.line];
+}
+
 function describe(bar, selects) {
   if (!bar) return fill(places.operation, "Point at an operation to see its times and its step.");
-  const end =
-    bar.ret === null ? "indeterminate" : `returned at ${content.times[bar.ret]} as :index ${bar.completionIndex}`;
-  const facts = `:index ${bar.index}, called at ${content.times[bar.call]}, ${end}${bar.error ? `, error ${bar.error}` : ""}`;
+  const completion = report.has_indexes ? ` as :index ${bar.completionIndex}` : "";
+  const end = bar.ret === null ? "indeterminate" : `returned at ${content.times[bar.ret]}${completion}`;
+  const place = (report.has_lines ? `line ${bar.line}, ` : "") + (report.has_indexes ? `:index ${bar.index}, ` : "");
+  const facts = `${place}called at ${content.times[bar.call]}, ${end}${bar.error ? `, error ${bar.error}` : ""}`;
   fill(places.operation, element("strong", {}, bar.text), ` by process ${bar.process} (${facts}). ${roleOf(bar)}`);
   if (!selects) return;
   view.selected = bar;
@@ -89,9 +96,9 @@ function describe(bar, selects) {
 function section(heading, column, bars, cellOf, ...after) {
   const row = (tag, cells) => element("tr", {}, ...cells.map(cell => element(tag, {}, cell)));
   const rows = bars.map(bar =>
-    row("td", [bar.index, bar.process, button(bar.label, () => goTo(bar), {class: "step"}), cellOf(bar)]),
+    row("td", [numbersOf(bar)[0], bar.process, button(bar.label, () => goTo(bar), {class: "step"}), cellOf(bar)]),
   );
-  const table = element("table", {}, row("th", [":index", "Process", "Operation", column]), ...rows);
+  const table = element("table", {}, row("th", [report.has_indexes ? ":index" : "Line", "Process", "Operation", column]), ...rows);
   return bars.length ? element("section", {}, element("h2", {}, heading), table, ...after) : null;
 }
 
@@ -136,8 +143,9 @@ function choice(label, texts, chosen, choose) {
 
 /** Go to the next operation with this index or text, in this key or else in another. Return whether there is one. */
 function find(text) {
-  const [, index] = text.match(/^(?::?index)? *(\d+)$/) ?? [];
-  const matches = bar => (index ? [bar.index, bar.completionIndex].includes(Number(index)) : bar.text.includes(text));
+  const [, line, index] = text.match(/^(?::?index|(line))? *(\d+)$/) ?? [];
+  const matches = bar =>
+    index ? (line ? [bar.line] : numbersOf(bar)).includes(Number(index)) : bar.text.includes(text);
   if (!layout.bars.some(matches)) {
     const other = content.keys.findIndex(each => each.rows.some(row => matches(barOf(row))));
     if (other < 0) return false;
@@ -166,7 +174,7 @@ function writeTools(keyNumber, orderNumber) {
     button("−", () => zoomBy(0.625), {"aria-label": "Zoom out"}),
     element("input", {
       type: "search",
-      placeholder: "Find :index or text",
+      placeholder: `Find ${report.has_indexes ? ":index" : "line"} or text`,
       "aria-label": "Find an operation",
       onkeydown,
     }),
@@ -182,7 +190,7 @@ function show(keyNumber, orderNumber) {
     places.words,
     element("h1", {}, element("span", {class: report.verdict}, report.verdict.toUpperCase()), ` ${report.title}`),
     element("p", {class: "facts"}, report.facts),
-    key.message ? element("p", {}, fitted(key.message, 600 * LETTER)) : null,
+    key.message ? element("p", {}, fitted(key.orders[orderNumber]?.[3] ?? key.message, 600 * LETTER)) : null,
     report.verdict === "unknown" ? element("p", {}, report.notes[0]) : null,
   );
   writeTools(keyNumber, orderNumber);

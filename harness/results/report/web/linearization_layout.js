@@ -21,9 +21,9 @@ function keyOf([name, verdict, message, rows, initial, orders, failing, related]
   return {name, verdict, message, rows, initial, orders, failing, related};
 }
 
-function barOf([process, call, ret, text, outcome, index, completionIndex, error]) {
+function barOf([process, call, ret, text, outcome, index, completionIndex, error, line]) {
   const label = outcome === "info" ? `${text}\u00a0?` : text;
-  return {process, call, ret, text, label, outcome, index, completionIndex, error, left: 0, right: 0};
+  return {process, call, ret, text, label, outcome, index, completionIndex, error, line, left: 0, right: 0};
 }
 
 /** Return an order's steps as [row, state]. */

@@ -8,11 +8,12 @@ import event_files
 import pytest
 from compiler import installed_with_compiler, run_with_sanitizers
 
+from benchmarks.ported_histories import PortedHistory
 from fencepost import check_history
 from fencepost.checkers.linearizability.models import reading
 from fencepost.histories import compiled
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.formats import edn
+from fencepost.histories.formats import edn, intervals
 
 needs_reader = pytest.mark.skipif(compiled.extension() is None, reason="the reader was not built")
 MORE = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "0"))
@@ -51,6 +52,24 @@ def test_python_gets_only_the_unusual_lines_and_a_few_calls(tmp_path: Path) -> N
         assert check_history(path, "register").evidence.checked == {"answers": 1_000}
     assert [call.args[1] for call in feed.call_args_list[1:]] == ["; half\n"]
     assert len(interpret.call_args.args[0]) < 10
+
+
+@needs_reader
+def test_porcupines_format_is_checked_alike(tmp_path: Path) -> None:
+    verdicts = {event_files.compare_intervals(tmp_path, seed) for seed in range(60 + MORE)}
+    assert verdicts >= {"valid", "invalid", "refused"}
+
+
+@needs_reader
+def test_python_gets_only_one_interval_of_each_shape(tmp_path: Path) -> None:
+    path = PortedHistory("register", 2_000).write(tmp_path / "h.jsonl")
+    with (
+        mock.patch.object(intervals._Reader, "_line", autospec=True, side_effect=intervals._Reader._line) as line,
+        mock.patch.object(reading, "interpret_calls", wraps=reading.interpret_calls) as interpret,
+    ):
+        assert check_history(path, "register", initial=0)
+    assert line.call_count < 20
+    assert len(interpret.call_args.args[0]) < 20
 
 
 def test_bytes_that_are_no_text_are_refused_with_their_line(tmp_path: Path) -> None:

@@ -27,6 +27,8 @@ class Leaving(Account):
     def step(self, balance, operation): raise SystemExit(0)
 class AsInGo(Account):
     def step(self, balance, operation): return False, 0
+class Lenient(Account):
+    def step(self, balance, operation): return balance + len(operation.result or ())
 class Bare: pass
 """
 DEPOSIT = "deposit", {"amount": 5}, {}
@@ -69,7 +71,7 @@ def test_a_model_in_a_file(command: Command, calls: Any, verdict: str) -> None:
 
 
 def test_a_model_that_rejects_nothing_proves_nothing(command: Command) -> None:
-    assert command("check", written(Path(), DEPOSIT, ("balance", None, {})), "--model", "own.py:AsInGo")[0] == 2
+    assert command("check", written(Path(), DEPOSIT, ("balance", None, {})), "--model", "own.py:Lenient")[0] == 2
 
 
 @pytest.mark.parametrize(
@@ -80,6 +82,7 @@ def test_a_model_that_rejects_nothing_proves_nothing(command: Command) -> None:
         ("other.py:Account", "other.py: No such file"),
         ("own.py:Broken", "own.py:11: division by zero"),
         ("own.py:Leaving", "raised SystemExit"),
+        ("own.py:AsInGo", "returned (False, 0) for deposit"),
         ("own.py:Bare", "has no `step`"),
         ("own.py:Account --initial 3", "remove --initial"),
         ("own.py:Account --level si", "remove --level"),

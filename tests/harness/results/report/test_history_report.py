@@ -12,6 +12,8 @@ from browser import opened
 from command_line import Command, in_process
 from locations import FORMAT_1
 
+from fencepost import check_history
+from fencepost.checkers.linearizability.models import Register
 from fencepost.harness.results.report import history_report, linearization_report
 from fencepost.harness.results.report.nemesis_spans import FaultSpan, fault_spans
 from fencepost.histories.foreign.operations import HistoryOp
@@ -56,7 +58,7 @@ def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, 
     assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
     data = _picture(page)
     (key,) = map(linearization_report._Key._make, data["keys"])
-    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [[3, "read 2 but the register holds 1"]]]]
+    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [[3, "read 2 but the register holds 1"]], key.message]]
     assert data["faults"] == [[2, 7, "start-partition n1"]]
     drawing = _drawing(page)
     assert (drawing.count('class="point"'), drawing.count(">process ")) == (3, 3)
@@ -128,7 +130,7 @@ def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, t
     assert command("check", history, "--model", "register", "--report", page)[0] == 0
     data = _picture(page)
     (key,) = map(linearization_report._Key._make, data["keys"])
-    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], []]]
+    assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [], None]]
     assert data["faults"] == [[2, None, "start-partition n1"]]
 
 
@@ -222,3 +224,20 @@ def test_check_writes_a_runs_report_to_the_given_path(command: Command, tmp_path
 def test_standard_input_is_refused(command: Command, tmp_path: Path) -> None:
     code, _, err = command("check", "-", "--model", "list-append", "--report", tmp_path / "page.html")
     assert (code, "--report: standard input is read only once" in err) == (254, True)
+
+
+class _Described(Register):
+    def describe_operation(self, operation: Any) -> str:
+        return operation.f.upper()
+
+    def describe_state(self, state: Any) -> str:
+        return f"value {state}"
+
+
+def test_the_headline_has_the_reason_of_the_drawn_order(tmp_path: Path) -> None:
+    lines = [("invoke", 0, "write", 3, 1), ("ok", 0, "write", 3, 2), ("invoke", 0, "write", 5, 3)]
+    lines += [("invoke", 1, "read", None, 4), ("ok", 1, "read", 7, 5), ("ok", 0, "write", 5, 6)]
+    check_history(_written(tmp_path / "h.jsonl", lines), _Described(), report=tmp_path / "page.html")
+    (key,) = map(linearization_report._Key._make, _picture(tmp_path / "page.html")["keys"])
+    assert (key.rows[0][3], key.orders[0][1][-1][1]) == ("WRITE", "value 5")
+    assert [text[-7:] for text in (key.message, key.orders[1][3])] == ["holds 5", "holds 3"]
