@@ -113,6 +113,10 @@ class Count(StrEnum):
     ENDS_WITHOUT_CONTROLLER = "ends_without_controller"
     #: The consumers of an application that have no output to check.
     UNCHECKED_CONSUMERS = "unchecked_consumers"
+    #: What the linearizability engine has checked, and the keys among these that have a violation.
+    LINEARIZED_OPERATIONS = "linearized_operations"
+    LINEARIZED_KEYS = "linearized_keys"
+    NOT_LINEARIZABLE = "not_linearizable"
 
 
 @dataclass(slots=True)

@@ -3,6 +3,8 @@
 A transaction is named by a metadata offset, of which each zxid has `RECORDS_PER_TRANSACTION`.
 """
 
+from itertools import takewhile
+
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
@@ -29,6 +31,13 @@ def is_answered(events: EventIndex, offset: int) -> bool:
     """Whether the sender has got the response to its write. Otherwise it may send the write again."""
     zxid = offset // RECORDS_PER_TRANSACTION
     return any(answer.zxid == zxid and answer.operation in _WRITES for answer in events.earlier(NOW, ev.ZkAnswered))
+
+
+def read_offsets(events: EventIndex, path: str, start: int, end: int, node: int | None = None) -> list[int]:
+    """For each read of a znode between two events, return the last offset that the answering server had applied."""
+    answers = takewhile(lambda answer: answer.index < end, events.later(start, ev.ZkAnswered))
+    reads = (one for one in answers if one.operation == "GetData" and one.path == path and node in (None, one.node))
+    return [(read.zxid + 1) * RECORDS_PER_TRANSACTION - 1 for read in reads]
 
 
 def is_cleaned_up(timeline: Timeline, topic_id: str) -> bool:

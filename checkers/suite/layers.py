@@ -27,11 +27,13 @@ _SOURCES = {
     Layer.CONSENSUS: ("quorum", "promises.durability", "zookeeper.log", "zookeeper.sessions", "zookeeper.stats"),
     Layer.METADATA: (
         "metadata",
+        "registers",
         "migration",
         "zookeeper",
         "stability",
         "derived.metadata",
         "derived.zk_caches",
+        "derived.broker_caches",
         "derived.rows",
     ),
     Layer.REPLICATION: ("replication", "derived", "tiered_storage"),

@@ -20,6 +20,7 @@ from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
+from fencepost.checkers.kafka.derived.broker_caches import BrokerCaches
 from fencepost.checkers.kafka.derived.compaction import Compactions
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images
@@ -42,10 +43,8 @@ from fencepost.checkers.kafka.metadata.broker_process import BrokerProcess
 from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
 from fencepost.checkers.kafka.metadata.controller_fencing import ControllerFencing
-from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
-from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.metadata.superseded_roles import SupersededRoles
@@ -76,6 +75,8 @@ from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
 from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, PreferredLeaders
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
+from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
+from fencepost.checkers.kafka.registers.writes import MetadataEntries
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
 from fencepost.checkers.kafka.replication.elections import Elections
@@ -141,6 +142,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     BrokerEpochs,
     TopicRecords,
     MetadataReads,
+    ZooKeeperReads,
     AclEnforced,
     DenialEnforced,
     CommittedRecords,
@@ -228,6 +230,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     TieringProgress,
     Images,
     ZkCaches,
+    BrokerCaches,
     Indexes,
     Promises,
     Decisions,

@@ -29,6 +29,29 @@ class SettingsReceived(KeyedObservation, f="settings-received", section=Section.
     settings: Mapping[str, str]
 
 
+class AclsReceived(KeyedObservation, f="acls-received", section=Section.BROKERS, key="type:name"):
+    """ZooKeeper mode: a broker read the ACLs of a resource for its cache.
+
+    `acls` has [principal, operation, permission] for each. They replace those that it had.
+    """
+
+    acls: Sequence[tuple[str, str, str]]
+
+
+class UpdateAccepted(Observation, f="update-accepted", section=Section.BROKERS):
+    """ZooKeeper mode: the transport saw a broker accept an UpdateMetadata.
+
+    `partitions` has [topic, topic id, index, leadership, assignment] for each. The leadership is [leader, leader epoch,
+    partition epoch, ISR], with the leader -2 during a deletion. The assignment is [replicas, adding, removing].
+    `topics` has the ids of all topics by name, if the request lists them.
+    """
+
+    controller: int
+    brokers: Sequence[int]
+    partitions: Sequence[tuple[str, str, int, Sequence[Any], Sequence[Sequence[int]]]]
+    topics: Mapping[str, str] | None = None
+
+
 class DeletionReceived(KeyedObservation, f="deletion-received", section=Section.BROKERS, key="topic"):
     """The news that a topic is deleted reached a broker, in the metadata log or in an UpdateMetadata."""
 

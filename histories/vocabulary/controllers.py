@@ -119,6 +119,16 @@ class RaftVoters(RaftEvent, f="raft-voters"):
     own: tuple[int, Any, Any]
 
 
+class RaftVotersCommitted(RaftEvent, f="raft-voters-committed"):
+    """The leader's high watermark passed a record of the voter set.
+
+    The fields are those of raft-voters. A later leader may report the same record again.
+    """
+
+    voters: Sequence[tuple[int, Any, Any]]
+    offset: int
+
+
 class RaftAdditionExpired(RaftEvent, f="raft-addition-expired"):
     """The leader gave up a request to add this voter, before it had decided whether to write the new voter set."""
 

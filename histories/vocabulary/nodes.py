@@ -47,12 +47,19 @@ class RequestUnanswered(Observation, f="request-unanswered", section=Section.PRO
     timed_out_us: int
 
 
-class ForwardUnanswered(Observation, f="forward-unanswered", section=Section.PROCESSES, key="topic"):
+class ForwardUnanswered(Observation, f="forward-unanswered", section=Section.PROCESSES, key="resource"):
     """A broker forwarded an administrator's request, and the attempt ended without saying whether it took effect.
 
     The broker sends it again while its time limit allows. `operation` names the client's operation, such as
     `delete-topic`.
     """
+
+    operation: str
+    controller: int
+
+
+class ForwardAnswered(Observation, f="forward-answered", section=Section.PROCESSES, key="resource"):
+    """A broker forwarded an administrator's request, and this controller answered with success."""
 
     operation: str
     controller: int

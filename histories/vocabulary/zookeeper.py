@@ -1,6 +1,6 @@
 """The observations of ZooKeeper's servers and clients, and of the migration to KRaft."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Literal
 
 from fencepost.histories.vocabulary.declaration import SOME, Declared, Epoch, Measured, Observation, Section
@@ -66,6 +66,17 @@ class ZkApply(ZkEvent, f="zk-apply"):
     zxid: int
     digest: str
     current_epoch: Epoch
+
+
+class ZkCommitted(ZkEvent, f="zk-committed"):
+    """A transaction was committed.
+
+    Only the first server that knows it reports it. `znodes` has a checksum of the data and version of each znode that
+    the transaction writes, and 0 for one that it deletes.
+    """
+
+    zxid: int
+    znodes: Mapping[str, int]
 
 
 class ZkSession(ZkEvent, f="zk-session"):

@@ -18,7 +18,7 @@ from typing import Any, Protocol
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
+from fencepost.model.protocol.controller import EnvelopeRequest
 
 
 class RequestChannel(Protocol):
@@ -87,23 +87,17 @@ class ControllerChannel:
 
     def _on_answer(self, response: Any, pending: _PendingRequest, controller_id: int) -> None:
         if response is not None and response.error != errors.NOT_CONTROLLER:
+            if response.error is None:
+                _observe_forward(self._node, "forward-answered", pending.request, controller_id)
             pending.callback(response, *pending.context)
             return
-        if isinstance(pending.request, EnvelopeRequest):
-            self._observe_unanswered(pending.request.request, controller_id)
+        # NOT_CONTROLLER leaves the outcome open too: a controller answers it if it resigns while the write is pending.
+        _observe_forward(self._node, "forward-unanswered", pending.request, controller_id)
         if self._controller_id == controller_id:
             self._controller_id = None
         same = self._locator.leader_id == controller_id
         # A broker's reconnect.backoff.ms is half of its backoff for an unknown controller.
         self._node.schedule(self._backoff_us // 2 if same else 0, self._send, pending)
-
-    def _observe_unanswered(self, request: AdminRequest, controller_id: int) -> None:
-        """Record that a forwarded admin request has an unknown outcome.
-
-        That includes NOT_CONTROLLER, which a controller also answers if it resigns while the write is pending.
-        """
-        value = {"operation": request.operation, "controller": controller_id}
-        self._node.observe("forward-unanswered", request.arguments.get("name"), value)
 
 
 class NoRetryChannel:
@@ -124,4 +118,19 @@ class NoRetryChannel:
             self._node.schedule(self._config.controller_channel_retry_backoff_us, callback, None, *context)
         else:
             timeout_us = self._config.controller_socket_timeout_us
-            self._node.request(controller_id, self._name, request, timeout_us, callback, *context)
+            pending = _PendingRequest(request, callback, context, self._node.now_us)
+            self._node.request(controller_id, self._name, request, timeout_us, self._on_answer, pending, controller_id)
+
+    def _on_answer(self, response: Any, pending: _PendingRequest, controller_id: int) -> None:
+        if response is not None and response.error is None:
+            _observe_forward(self._node, "forward-answered", pending.request, controller_id)
+        pending.callback(response, *pending.context)
+
+
+def _observe_forward(node: Node, f: str, request: Any, controller_id: int) -> None:
+    """Record how an attempt has ended, if the request is an administrator's."""
+    if isinstance(request, EnvelopeRequest):
+        arguments = request.request.arguments
+        resource = arguments.get("name") or arguments.get("resource_name") or arguments.get("topic")
+        value = {"operation": request.request.operation, "controller": controller_id}
+        node.observe(f, str(resource) if resource else None, value)

@@ -134,6 +134,7 @@ class BrokerServer(KafkaApis):
         self.replica_manager.start()
         if self._config.remote_storage_enable:
             self.replica_manager.remote_logs.start(self.create_internal_topic)
+        observe_image(self._node, self.image)
         self.open_listener()
 
     def on_shut_down(self) -> None:

@@ -244,6 +244,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicationControlManager.changePartitionReassignment of 4.4.0, and real brokers",
         ("ReassignmentTakesEffect",),
         (KeepsEarlierRemovals,),
+        ("MetadataWritesLinearizable", "AcknowledgedMetadataWrite"),
         releases=Affected(first="3.0", seen=("4.4.0",)),
         harm="changing a running reassignment can leave a partition with too few replicas",
         workaround="cancel a reassignment before you change it",

@@ -153,6 +153,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 058d8d530b0",
         ("SnapshotEquivalence",),
         (NamesSnapshotsByTheirLastOffset,),
+        ("MetadataMatchesRecords",),
         releases=Affected(fixed=("3.4.0",)),
     ),
     KnownBug(

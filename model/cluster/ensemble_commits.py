@@ -13,6 +13,7 @@ from fencepost.model.zk_client.offset_znodes import NO_OFFSET
 from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, partition_of
 from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
 from fencepost.model.zookeeper import transactions as txns
+from fencepost.model.zookeeper.checksums import checksum
 
 
 class EnsembleCommits:
@@ -26,6 +27,8 @@ class EnsembleCommits:
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
             self._metadata.apply(transaction)
+            znodes = {change.path: _checksum_after(change) for change in changes_of(transaction.body)}
+            node.observe("zk-committed", value={"zxid": transaction.zxid, "znodes": znodes})
             for change in changes_of(transaction.body):
                 if isinstance(change, txns.DeleteTxn):
                     _observe_owner(node, change.path, None, transaction)
@@ -42,6 +45,12 @@ def changes_of(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | tx
     for part in body.parts if isinstance(body, txns.MultiTxn) else (body,):
         if isinstance(part, txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn):
             yield part
+
+
+def _checksum_after(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -> int:
+    if isinstance(change, txns.DeleteTxn):
+        return 0
+    return checksum(change.path, change.data, change.version if isinstance(change, txns.SetDataTxn) else 0)
 
 
 def _observe_offset(node: Node, change: txns.CreateTxn | txns.SetDataTxn, transaction: txns.Transaction) -> None:

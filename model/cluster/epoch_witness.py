@@ -16,6 +16,7 @@ from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, For
 from fencepost.model.cluster.message_epochs import AUTHORITIES, ControlRequest, RoleRequest, ended_roles, is_accepted
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
 
 _FOLLOWED = frozenset(get_args(Adoption | Forgetting))
 _CONTROL = frozenset(get_args(ControlRequest))
@@ -172,6 +173,26 @@ class EpochWitness:
 
         if type(delivery.message) in _OF_ROLES and response.error is None:
             self._record_kept_roles(delivery)
+            if isinstance(delivery.message, UpdateMetadataRequest) and self._simulation.reports_copies:
+                self._record_update(delivery.node, delivery.message)
+
+    def _record_update(self, node: int, request: UpdateMetadataRequest) -> None:
+        """Record an accepted UpdateMetadata. The broker's cache must follow from these alone."""
+        partitions = [
+            [
+                state.topic,
+                state.topic_id,
+                state.partition,
+                [state.leader, state.leader_epoch, state.partition_epoch, list(state.isr)],
+                [list(state.replicas), list(state.adding_replicas), list(state.removing_replicas)],
+            ]
+            for state in request.partitions
+        ]
+        value = {"controller": request.controller_id, "brokers": list(request.live_brokers), "partitions": partitions}
+        if request.all_topics is not None:
+            value["topics"] = dict(request.all_topics)
+        simulation = self._simulation
+        simulation.recorder.observe(simulation.scheduler.now_us, "update-accepted", node, None, value, None, None)
 
     def _record_kept_roles(self, delivery: _Delivery) -> None:
         simulation = self._simulation

@@ -18,6 +18,9 @@ class KRaftCluster(SimulatedCluster):
     ABSENT_OBSERVATIONS = (
         *(name for name in OBSERVATIONS if name.startswith(("zk-", "migration-"))),
         "raft-voters",
+        "raft-voters-committed",
+        "acls-received",
+        "update-accepted",
         "raft-addition-expired",
         "controller-ready",
         "control-request",
@@ -64,7 +67,9 @@ class KRaftCluster(SimulatedCluster):
         """Add the observation `raft-voters` if the quorum is dynamic."""
         header = super().header()
         if self.config.quorum_dynamic:
-            header.observations = sorted([*self.observations(), "raft-voters", "raft-addition-expired"])
+            header.observations = sorted(
+                [*self.observations(), "raft-voters", "raft-voters-committed", "raft-addition-expired"]
+            )
         return header
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:

@@ -65,6 +65,7 @@ class SimulatedCluster(DiskFaults):
         self.simulation = Simulation(seed, latencies, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
+        self.simulation.reports_copies = True
         self.witness = EpochWitness(self.simulation)
         self.network.links.witnesses = dict.fromkeys(AUTHORITIES, self.witness)
         self.recorder = recorder

@@ -252,6 +252,7 @@ class ControllerStateMachine:
             "epoch_start_offset": epoch_start_offset if led_epoch == epoch else self.next_write_offset - 1,
         }
         self._node.observe("controller-claimed", value=value, controller_epoch=epoch)
+        self.observe_derived_state()
         self._node.at_point("controller.claimed")
         self._tasks.activate()
         self._write(AdminResponse, None, self._complete_activation)
@@ -374,6 +375,7 @@ class ControllerStateMachine:
             "state": self._raft.state,
         }
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)
+        self.observe_derived_state()
         if self.is_active:
             self._halt(f"it is active and was given {snapshot_id} to load")
 

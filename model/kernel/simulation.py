@@ -40,6 +40,7 @@ class Simulation:
     """One run. The nemesis sets `failpoint_hook(name, node id)` if a fault waits for a failpoint.
 
     takes_shortcuts: the model may skip work for speed. docs/reference/simulated-cluster.md lists each such place.
+    reports_copies: nodes record their whole metadata at snapshots and when they begin to serve. Only checkers need it.
     """
 
     __slots__ = (
@@ -48,6 +49,7 @@ class Simulation:
         "failpoint_hook",
         "latencies",
         "recorder",
+        "reports_copies",
         "scheduler",
         "streams",
         "takes_shortcuts",
@@ -55,6 +57,7 @@ class Simulation:
 
     def __init__(self, seed: int, latencies: Latencies, recorder: Recorder, takes_shortcuts: bool = True) -> None:
         self.takes_shortcuts = takes_shortcuts
+        self.reports_copies = False
         self.latencies = latencies
         self.recorder = recorder
         self.scheduler = Scheduler()

@@ -33,4 +33,5 @@ def image_rows(image: MetadataImage) -> dict[str, Any]:
 
 def observe_image(node: Node, image: MetadataImage) -> None:
     """Record a KRaft image that has only committed records."""
-    node.observe("derived-state", value={"what": "image", "offset": image.next_offset, "rows": image_rows(image)})
+    if node.simulation.reports_copies:
+        node.observe("derived-state", value={"what": "image", "offset": image.next_offset, "rows": image_rows(image)})

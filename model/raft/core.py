@@ -17,7 +17,7 @@ from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId, Voter, VoterSet, VotersRecord
 from fencepost.model.raft.listener import ListenerProgress, RaftListener
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
@@ -368,11 +368,13 @@ class ReplicaCore(Component):
 
     def _set_high_watermark(self, high_watermark: int) -> None:
         """Set and record the high watermark, and pass the newly committed batches to the listeners."""
-        self.high_watermark = high_watermark
+        before, self.high_watermark = self.high_watermark, high_watermark
         if self._records_log_events:
             synced_end_offset = self.log.file.synced_end_offset
             value = {"high_watermark": high_watermark, "state": self.state, "synced_end_offset": synced_end_offset}
             self.node.observe("raft-high-watermark", value=value, leader_epoch=self.epoch)
+        if self.membership is not None and self.state == LEADER:
+            self._observe_committed_voters(max(before or 0, self.log.start_offset), high_watermark)
         max_records = self.config.raft_max_fetch_records
         for progress in self._listeners:
             progress.advance(self.log, high_watermark, max_records)
@@ -389,6 +391,19 @@ class ReplicaCore(Component):
                 "offset": BOOTSTRAP_OFFSET if latest is None else latest.offset,
             }
             self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
+
+    def _observe_committed_voters(self, from_offset: int, end_offset: int) -> None:
+        for batch in self.log.read(from_offset, end_offset, end_offset):
+            if isinstance(record := batch.records[-1], VotersRecord):
+                value = {"voters": [list(voter) for voter in record.voters], "offset": batch.end_offset - 1}
+                self.node.observe("raft-voters-committed", value=value, leader_epoch=self.epoch)
+
+    def _observe_snapshot(self, snapshot_id: SnapshotId) -> None:
+        """Record the content of a stored snapshot, with its voters."""
+        snapshot = self.log.snapshots.get(snapshot_id)
+        if snapshot is not None and self.node.simulation.reports_copies:
+            value = {"what": "snapshot", "offset": snapshot_id.end_offset, "rows": snapshot.rows()}
+            self.node.observe("derived-state", value=value)
 
     def observe_derived_state(self) -> None:
         """Record the log's epoch index and the voter set in use, and what a scan of the log gives for them."""

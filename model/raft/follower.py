@@ -295,6 +295,7 @@ class FollowerRole(ReplicaCore):
         old_end_offset = log.end_offset
         log.snapshots.add(snapshot)
         log.start_at_snapshot(snapshot.snapshot_id)
+        self._observe_snapshot(snapshot.snapshot_id)
         self._observe_log_start()
         if old_end_offset > log.end_offset:
             self._observe_truncation(old_end_offset)

@@ -109,6 +109,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             self._fail(f"the log begins at offset {self.log.start_offset}, and no snapshot reaches so far")
             return
         if latest is not None:
+            self._observe_snapshot(latest)
             for progress in self._listeners:
                 progress.load(self.log, latest)
         self._observe_voters()
@@ -205,6 +206,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             "log_start_offset": self.log.start_offset,
         }
         self.node.observe("raft-snapshot-created", value=value)
+        self._observe_snapshot(snapshot_id)
         self.node.at_point("raft.snapshot-created")
         if self.delete_old_records(snapshot_id):
             self._observe_log_start()

@@ -127,14 +127,19 @@ class ChangeNotifications:
             if outcome.result.error == zk.SESSIONEXPIRED:
                 again.append(path)
             else:
-                if path.startswith((f"{znodes.TOPIC_CONFIGS}/", f"{znodes.BROKER_CONFIGS}/")):
-                    znode = outcome.result.value
-                    observe_settings(self._client.node, *_resource(path), {} if znode is None else dict(znode.entries))
+                self._observe(path, outcome.result.value)
                 self._keep(path, outcome.result)
         if again:
             self._unread.append((self._read, (again, callback, *context)))
         else:
             callback(*context)
+
+    def _observe(self, path: str, znode: Any) -> None:
+        node, entries = self._client.node, () if znode is None else znode.entries
+        if path.startswith(f"{znodes.ACLS}/"):
+            node.observe("acls-received", ":".join(path.split("/")[-2:]), {"acls": list(map(list, entries))})
+        else:
+            observe_settings(node, *_resource(path), dict(entries))
 
     def _keep(self, path: str, result: zk.ZkResult) -> None:
         kind, name = path.split("/")[-2:]

@@ -25,6 +25,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.process import WorkQueue
+from fencepost.model.metadata.state_rows import image_rows
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zk_controller as control
 from fencepost.model.zk_broker.metadata_cache import MetadataCache, registration
@@ -70,6 +71,7 @@ class ControlRequests(Component):
         #: the state that it may change.
         self._own = (-1, 0)
         self._before: dict[str, list[int] | None] | None = None
+        self._is_refused = False
         self._queue: deque[tuple[Callable[..., None], Any, Reply]] = deque()
         self._connections = NewestConnections()
         self.controller_epoch = 0
@@ -103,9 +105,17 @@ class ControlRequests(Component):
 
     def _done(self) -> None:
         self._queue.popleft()
+        if self._is_refused:
+            self.observe_cache()
         if self._queue:
             handler, request, reply = self._queue[0]
             handler(request, reply)
+
+    def observe_cache(self) -> None:
+        """Record the broker's metadata cache, for a comparison with what has reached the broker."""
+        if self._node.simulation.reports_copies:
+            rows = {**image_rows(self._cache), "controller": self._cache.controller_id}
+            self._node.observe("derived-state", value={"what": "broker cache", "rows": rows})
 
     # --- guards -------------------------------------------------------------------------------------------------------
 
@@ -160,6 +170,8 @@ class ControlRequests(Component):
     def _rejection(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
         """Return and record the error that rejects the whole request, or None if the request is accepted."""
         own_broker, own_controller = self._own = self._broker_epoch(), self.controller_epoch
+        if request.controller_epoch > own_controller:
+            self.observe_cache()  # The new controller is about to replace what may be wrong in it.
         error = None
         if self.is_stale_broker_epoch(request.broker_epoch):
             error = errors.STALE_BROKER_EPOCH
@@ -167,6 +179,7 @@ class ControlRequests(Component):
             error = errors.STALE_CONTROLLER_EPOCH
         else:
             self.controller_epoch = max(own_controller, request.controller_epoch)
+        self._is_refused = error is not None
         if error is not None:
             self._node.observe(
                 "request-fenced",

@@ -118,6 +118,11 @@ class ZkBrokerServer(KafkaApis):
             **({"transactions": transactions} if (transactions := self.transactions.describe()) else {}),
         }
 
+    def observe_derived_state(self) -> None:
+        """Record the derived state of the replicas and coordinators, and the metadata cache."""
+        super().observe_derived_state()
+        self.control.observe_cache()
+
     def _describe_cache(self) -> dict[str, Any]:
         image = self.image
         return {
@@ -202,6 +207,7 @@ class ZkBrokerServer(KafkaApis):
         self.open_listener()
         self._node.handlers[EnvelopeRequest] = self._handle_envelope
         self.control.open()
+        self.control.observe_cache()
         self.lifecycle.begin_running()
 
 

@@ -10,7 +10,7 @@ the same transaction and only if both trees had the same digest before it. So a 
 
 import hashlib
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
@@ -137,6 +137,11 @@ class DataTree:
                 count,
             )
         return node.stat
+
+    @property
+    def nodes(self) -> Mapping[str, Znode]:
+        """All znodes, by their paths."""
+        return self._nodes
 
     @property
     def size(self) -> int:

@@ -10,6 +10,7 @@ from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.zookeeper.checksums import observe_znodes
 from fencepost.model.zookeeper.election import FastLeaderElection
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
@@ -131,7 +132,8 @@ class QuorumPeer(Replica):
         )
 
     def observe_derived_state(self) -> None:
-        """Record the tree's indexes and sessions, and on a leader also what it tracks beside the tree."""
+        """Record the tree's znodes, indexes and sessions, and on a leader also what it tracks beside the tree."""
+        observe_znodes(self.node, "znodes", self.tree.last_zxid, self.tree.nodes)
         rows, source = self.tree.index_rows()
         sessions = sorted(self.tree.sessions)
         tracked = {} if self.leader is None else self.leader.tracking_rows()

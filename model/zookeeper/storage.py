@@ -12,6 +12,7 @@ from typing import Any
 
 from fencepost.model.kernel.disk import Cell, LogFile
 from fencepost.model.kernel.node import Node
+from fencepost.model.zookeeper.checksums import observe_znodes
 from fencepost.model.zookeeper.data_tree import DataTree, SharedEffects, Snapshot
 from fencepost.model.zookeeper.transactions import Transaction, counter_of, epoch_of, kind_of
 from fencepost.model.zookeeper.zab import DIFF, SNAP, TRUNC, SyncBegin
@@ -269,6 +270,7 @@ class Storage:
             "base_zxid": self.base_zxid,
         }
         self._node.observe("zk-snapshot", value=value)
+        observe_znodes(self._node, "snapshot of znodes", snapshot.zxid, snapshot.nodes)
         durable = self._snapshot.durable_value
         self._node.observe_promise("snapshot zxid", snapshot.zxid, 0 if durable is None else durable.zxid)
 

@@ -36,7 +36,7 @@ WORLD = (
 )
 #: `wake` and `is_idle` belong to the idle long polls, which stand for messages.
 NETWORK = ("request", "open", "disconnect", "wake", "is_idle")
-SIMULATION = ("latencies", "scheduler", "shared", "streams", "takes_shortcuts")
+SIMULATION = ("latencies", "scheduler", "shared", "streams", "takes_shortcuts", "reports_copies")
 SHARED = {
     "ConsumerProtocolUse": "decides only whether an observation is recorded",
     "ExtraHandlers": "the wire protocol's handlers, which are code",

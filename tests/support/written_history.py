@@ -16,7 +16,7 @@ CONTROL_PLANE = [
     checker
     for checker in CHECKERS
     if checker.__module__.split(".")[3] in ("quorum", "metadata", "recovery")
-    or checker.name in ("zk-write-fencing", "eligible-members")
+    or checker.name in ("zk-write-fencing", "eligible-members", "metadata-reads")
 ]
 
 

@@ -27,9 +27,9 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
+from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event

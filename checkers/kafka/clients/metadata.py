@@ -1,23 +1,15 @@
-"""Checks that the clients' metadata writes are linearizable.
+"""Checks that the clients' metadata writes to a real cluster are linearizable.
+
+Its history shows the order of the committed records, but neither when they were committed nor how often a client
+has sent a request. A simulated history shows both, and `registers.writes` checks it.
 
 Each committed record is matched with the write that caused it, which gives an `Operation(start, end, name, argument,
 result, process)`. A linearizability search then runs against two models: an append-only `Log`, in which the result is
 the record's position, and a `TopicName` for each name.
 
-*MetadataWritesLinearizable.* A write that starts after another one was acknowledged must be committed after it, and a
-name belongs to one topic at a time. Example: the creation of "orders" is acknowledged at 5.0 s. An `alter-config` that
-starts at 6.0 s is committed at a lower offset.
-
-*MetadataWritesLinearizable.* Writes are ordered by their committed records. An indeterminate write took effect if a
-committed record matches it; a note counts these writes. A record is left out if it matches several acknowledged writes.
-
-*MetadataWritesLinearizable.* In ZooKeeper mode, several deletions of one topic may succeed, because each finds the
-topic and waits until it is gone. A deletion that matches no client's request only frees the name. It comes from an
-operator, or from a new ZooKeeper-mode controller that finishes a deletion by name after the topic was recreated.
-
-Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale.
-
-*MetadataWritesLinearizable.* If the quorum forgets committed metadata, its old and its new log are checked separately.
+*MetadataWritesLinearizable.* On real servers, only creations, deletions and settings of topics are checked. A write
+that starts after another one was acknowledged must be committed after it, and a name belongs to one topic at a time. A
+record is left out if it matches no request, or several acknowledged ones.
 """
 
 from dataclasses import dataclass
@@ -27,10 +19,9 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.linearizability import Counterexample
-from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.kafka.checker import HistorySource
+from fencepost.checkers.kafka.registers.rules import LINEARIZABLE
+from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingChecker
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
@@ -38,14 +29,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
-
-LINEARIZABLE = Rule(
-    "MetadataWritesLinearizable",
-    "Creations, deletions and setting changes of topics take effect in one order, each between its request and its "
-    "response.",
-    "KIP-631",
-)
-
 
 _LOG = Log()
 
@@ -109,14 +92,14 @@ class _Record(NamedTuple):
         return f"{self.f} of {self.key} ({', '.join(self.details)})"
 
 
-class ClientMetadata(BaseChecker):
+class ClientMetadata(SearchingChecker):
     """Checks, at the end of the history, that the clients' metadata writes are linearizable."""
 
     name = "client-metadata"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (LINEARIZABLE,)
     due = MappingProxyType({LINEARIZABLE: ev.CreateTopic})
-    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
+    targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"metadata-applied"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -171,12 +154,7 @@ class ClientMetadata(BaseChecker):
         """Match the records with the clients' writes. Check their order, and the creations and deletions by name."""
         if self._last is None or not self.is_applicable:
             return super().finish()
-        logs = [self._records]
-        if self.state.branches.may_have_forgotten:
-            batches = [{event.index for event in branch} for branch in self.state.branches.all()]
-            logs = [[record for record in self._records if record.committed.index in batch] for batch in batches]
-        resolved = [self._check_log(log, self._last) for log in logs]
-        self._note_indeterminate(resolved[-1])
+        self._note_indeterminate(self._check_log(self._records, self._last))
         return super().finish()
 
     def _check_log(self, records: list[_Record], end: Event) -> int:
@@ -260,17 +238,16 @@ class ClientMetadata(BaseChecker):
 
     def _check(self, appends: list[Operation], names: dict[str, list[Operation]], end: Event) -> None:
         self.compared(LINEARIZABLE, len(appends))
-        for _, counterexample in linearizable(appends, _LOG).counterexamples:
-            self._report(counterexample, "the order in which they were committed", end)
+        if failed := self.search(LINEARIZABLE, "the metadata log", appends, _LOG):
+            self._report(failed, "the order in which they were committed", end)
         for name, operations in names.items():
-            for _, counterexample in linearizable(operations, _NAME).counterexamples:
-                self._report(counterexample, f"one topic named {name} at a time", end)
+            if failed := self.search(LINEARIZABLE, f"the topic {name}", operations, _NAME):
+                self._report(failed, f"one topic named {name} at a time", end)
 
-    def _report(self, counterexample: Counterexample, what: str, end: Event) -> None:
+    def _report(self, failed: FailedSearch, what: str, end: Event) -> None:
+        counterexample = failed.counterexample
         operation = counterexample.operation
         description = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
-        if not self.is_new(what, description, operation.call):
-            return
         events = [
             event
             for writes in self._writes.values()
@@ -281,7 +258,7 @@ class ClientMetadata(BaseChecker):
             and write.invocation.process == operation.process
         ]
         reasons = "; ".join(counterexample.reasons) or "no order of the writes allows it"
-        self.report(
+        reason = self.report(
             LINEARIZABLE,
             f"The clients' metadata writes are not consistent with {what}. The operation {description} "
             f"by process {operation.process} cannot be linearized: {reasons}",
@@ -289,8 +266,9 @@ class ClientMetadata(BaseChecker):
             [event.index for event in events],
             key=events[-1].key if events else None,
             decisive=max(events, default=None),
-            is_on_one_branch=self.state.branches.may_have_forgotten,
         )
+        if reason is None:
+            self.keep_violation(LINEARIZABLE, failed)
 
     def _note_indeterminate(self, resolved: int) -> None:
         unknown = sum(write.is_unknown for writes in self._writes.values() for write in writes)

@@ -34,10 +34,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
-from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
-from fencepost.checkers.linearizability import Counterexample
-from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingChecker
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import RESUMED_EPOCH
@@ -113,7 +111,7 @@ class _Accepted:
     ret: Event | None = None
 
 
-class ClientOffsets(BaseChecker):
+class ClientOffsets(SearchingChecker):
     """Checks that offset commits and fetches are linearizable within one coordinator epoch.
 
     Checks each group, epoch and partition at the end of the history.
@@ -241,8 +239,9 @@ class ClientOffsets(BaseChecker):
             if ev.OffsetDeleted.F not in (self.header.observations or ()):  # an earlier release has not recorded them
                 requests = self.state.requests.deletions(topic_of(partition))
                 operations += [Operation(request.invoked_us, None, "forget", None) for request in requests]
-            for _, counterexample in linearizable(operations, _MODEL).counterexamples:
-                self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
+            key = f"the offset of {partition} in group {group}, coordinator epoch {epoch}"
+            if failed := self.search(OFFSETS, key, operations, _MODEL):
+                self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", failed, end)
 
     def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[ev.Tombstone]:
         """Return the tombstones of a partition's offset; for None, those of the group."""
@@ -262,12 +261,12 @@ class ClientOffsets(BaseChecker):
             call, until = accepted.call, accepted.ret or accepted.observed
             commit = accepted.observed.generation, NONE_COMMITTED
             operations.append(Operation(call.time_us, until.time_us, "commit", commit, None, call.process))
-        for _, counterexample in linearizable(operations, _MODEL).counterexamples:
-            self._report(GENERATIONS, group, epoch, "commits and generations", counterexample, end)
+        key = f"the generation of group {group}, coordinator epoch {epoch}"
+        if failed := self.search(GENERATIONS, key, operations, _MODEL):
+            self._report(GENERATIONS, group, epoch, "commits and generations", failed, end)
 
-    def _report(
-        self, rule: Rule, group: str, epoch: int, what: str, counterexample: Counterexample, end: Event
-    ) -> None:
+    def _report(self, rule: Rule, group: str, epoch: int, what: str, failed: FailedSearch, end: Event) -> None:
+        counterexample = failed.counterexample
         operation = counterexample.operation
         events: list[Event] = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
         events += [
@@ -282,7 +281,7 @@ class ClientOffsets(BaseChecker):
             if event.process == operation.process and event.time_us in (operation.call, operation.ret)
         ]
         reasons = "; ".join(counterexample.reasons) or "no order of the operations allows it"
-        self.report(
+        reason = self.report(
             rule,
             f"The {what} in group {group} are not linearizable in coordinator epoch {epoch}. The operation "
             f"{operation.words()} by process {operation.process} fits no order: {reasons}",
@@ -291,6 +290,8 @@ class ClientOffsets(BaseChecker):
             key=group,
             decisive=max(own, default=None) or self.state.last_change(group, end.index + 1),
         )
+        if reason is None:
+            self.keep_violation(rule, failed)
 
 
 def _where(event: ev.CoordinatorEvent | ev.OffsetsAccepted | ev.CommitOffsets | ev.OffsetFetch) -> tuple[str, int]:

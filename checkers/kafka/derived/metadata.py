@@ -7,10 +7,13 @@ metadata log; there are several only if a quorum has lost its disks.
 *MetadataMatchesRecords.* Example: every image keeps the settings of a deleted topic, and a new topic of that name
 inherits them. `StateMachineDeterminism` misses that, because it compares nodes with each other.
 
-*MetadataMatchesRecords.* A KRaft image is compared at its offset.
+*MetadataMatchesRecords.* A KRaft image is compared at its offset: when a controller becomes active or resigns, when a
+broker begins to serve, and when the process or the run ends. A snapshot and its voters are compared when the node has
+written or downloaded it, and when it starts from it.
 
 *MetadataMatchesRecords.* After a quorum has forgotten records, each image is compared with the records that its node
 has applied. A broker that has mixed old and new records is counted as not checked, until it reloads its image.
+So are snapshots.
 """
 
 from types import MappingProxyType
@@ -21,7 +24,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay, replay_branch
-from fencepost.checkers.kafka.derived.rows import RowChecker
+from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.policy.causes import NOT_OBSERVED, QUORUM_WIPED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -84,13 +87,26 @@ class Images(RowChecker):
 
     @handles()
     def _on_report(self, event: ev.DerivedState) -> None:
-        if event.what == "image" and self.state.branches.may_have_forgotten:
+        if event.what not in ("image", "snapshot"):
+            return
+        if self.state.branches.may_have_forgotten:
             self._check_on_branch(event)
-        elif event.what == "image" and self._can_replay(event.offset):
-            source = f"a replay of the records below offset {event.offset}"
-            self.compare(METADATA, event, event.rows, self._replay.at(event.offset), source)
-        elif event.what == "image":
+        elif self._can_replay(event.offset):
+            expected = self._replay.at(event.offset) | (self._voters_at(event) if event.what == "snapshot" else {})
+            self.compare(METADATA, event, event.rows, expected, f"a replay of the records below offset {event.offset}")
+        else:
             self._waiting.append(event)
+
+    @handles()
+    def _on_snapshot(self, event: ev.RaftSnapshotCreated) -> None:
+        # The release that added this observation also began to record the contents of snapshots.
+        if not self.header.offers(ev.ForwardAnswered.F):
+            self.skip(METADATA, NOT_OBSERVED)
+
+    def _voters_at(self, snapshot: ev.DerivedState) -> Rows:
+        records = (one for one in self.state.timeline.all(ev.RaftVotersCommitted) if one.offset < snapshot.offset)
+        last = max(records, key=lambda record: record.offset, default=None)
+        return {} if last is None else {f"voter/{node}": named for node, *named in last.voters}
 
     def _check_on_branch(self, event: ev.DerivedState) -> None:
         """Compare a node's image with a replay of the branch of the metadata log that it has applied.
@@ -99,7 +115,7 @@ class Images(RowChecker):
         either.
         """
         branches = self.state.branches.of(event.node)
-        if branches is None:
+        if branches is None or event.what == "snapshot":
             self.skip(METADATA, QUORUM_WIPED)
             return
         replays = [replay_branch(branch) for branch in branches]

@@ -1,8 +1,9 @@
 """Compares the caches of ZooKeeper mode with the znodes: a controller's context, and a broker's metadata cache.
 
 *MetadataMatchesRecords.* In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So a cache is
-compared only in what has not changed for some time, and at three moments:
+compared only in what has not changed for some time, and at four moments:
 
+- A broker begins to serve. It must know the ACLs and the brokers' settings that are older than its process.
 - A new controller is ready. It has read all znodes, so it must know what is older than its election.
 - The run ends. The faults are over, so each cache must know what is older than a second.
 - A migration takes a step, which may restart a broker and so hide a stale cache. Only its settings and ACLs are
@@ -19,6 +20,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.derived.broker_caches import BROKER_CACHE
 from fencepost.checkers.kafka.derived.metadata import METADATA
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.notifications import Notifications
@@ -98,6 +100,9 @@ class ZkCaches(RowChecker):
             start := self.state.timeline.last(event.index, ev.NodeStarted, node=event.node)
         ):
             self._current_us.setdefault(event.node, start.time_us)
+            report = self.state.timeline.last(event.index, ev.DerivedState, node=event.node)
+            if report is not None and report.what == BROKER_CACHE and report.index > start.index:
+                self._check(report, self._known_until(_NOTIFIED, start.time_us))
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:

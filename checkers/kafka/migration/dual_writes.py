@@ -14,6 +14,8 @@ Examples of violations:
 - RolledBackWhole: the controllers stop before the last ISR change is written, and a replica that lacks records is
   elected.
 
+*WrittenBehind.* The absence of an entry is a value too, so ZooKeeper loses only what the quorum has removed.
+
 *WrittenBehind.* A topic that a ZooKeeper-mode broker creates during the handover is exempt. The quorum never has it,
 and it is removed without an acknowledgement.
 
@@ -37,6 +39,7 @@ from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, des
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.znode_writes import sender_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -134,6 +137,12 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                     self._unwritten[entry] = None
                     self._note_owed(entry, event)
             if takes_over(kind, fields):
+                if not self._has_taken_over:
+                    self._places = {
+                        entry: len(versions) - 1
+                        for entry, versions in self._versions.items()
+                        if self._zookeeper.entries.get(entry) == versions[-1].value
+                    }
                 self._has_taken_over = True
         self._known_end = max(self._known_end, end_offset)
 
@@ -188,9 +197,10 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         if event.step != "delete-znodes" or not self._has_taken_over:
             return
         self.compared(WHOLE)
-        for entry in self._unwritten:
+        # `WrittenBehind` has checked each entry that only ZooKeeper has ever had.
+        for entry in self._versions:
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
-            if is_now != was:
+            if is_now != was and (entry in self._unwritten or was is not None):
                 self.report(
                     WHOLE,
                     f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
@@ -212,7 +222,15 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             self._places[entry] = place
             if place == len(versions) - 1:
                 self._unwritten.pop(entry, None)
-        elif value is not None and self._is_known(entry):
+        elif value is None and entry in self._places and versions[reached].value is not None:
+            self.report(
+                BEHIND,
+                f"At {seconds(event.time_us)} {describe_entry(entry)} was removed from ZooKeeper, although the quorum "
+                f"has had it since offset {versions[reached].offset}.",
+                event,
+                against=self._commit_of(versions[reached].offset),
+            )
+        elif value is not None and (self._is_known(entry) or self._is_by_quorum(entry)):
             was = next((offset for offset, known in versions if known == value), None)
             why = "The quorum has never committed that value"
             if was is not None:
@@ -229,6 +247,10 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         """Return the first event that shows the quorum's record at this offset."""
         applied = (event for event in self.state.timeline.all(ev.MetadataApplied) if event.node not in self._ensemble)
         return next((one for one in applied if any(record[0] == offset for record in one.records)), None)
+
+    def _is_by_quorum(self, entry: Entry) -> bool:
+        """Whether a KRaft controller has made the last change of an entry in ZooKeeper."""
+        return sender_of(self.state.timeline, self._changed_at[entry]) in self.header.controllers
 
     def _is_known(self, entry: Entry) -> bool:
         """Return False for an entry of a topic that the quorum does not know."""

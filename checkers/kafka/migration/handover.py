@@ -33,7 +33,7 @@ from fencepost.histories.text.durations import seconds
 
 WHOLE = Rule(
     "MetadataArrivesWhole",
-    "The quorum starts with all metadata that ZooKeeper had when the quorum claimed `/controller`.",
+    "The quorum starts with all metadata that ZooKeeper had when the quorum claimed `/controller`, and no other.",
     "KIP-866",
     modes=(MIGRATION,),
 )
@@ -63,6 +63,8 @@ class Handover(MigrationChecker):
         self._offsets: dict[Entry, int] = {}
         #: ZooKeeper's entries at the quorum's last claim of /controller, and the event of that claim.
         self._claimed: dict[Entry, Any] = {}
+        #: The values that entries have got in ZooKeeper after a claim. The copy may have seen any of them.
+        self._since_claim: dict[Entry, list[Any]] = {}
         self._claim: Event | None = None
         self._known_end = 0
         self._has_taken_over = False
@@ -76,6 +78,9 @@ class Handover(MigrationChecker):
         self._claim = event
         self._created_at_claim = dict(self._created)
         self._claimed = {entry: value for entry, value in entries if self._offsets.get(entry, 0) < event.next_offset}
+        for entry, value in entries:
+            if entry not in self._claimed:
+                self._since_claim.setdefault(entry, []).append(value)
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -84,6 +89,8 @@ class Handover(MigrationChecker):
         if event.node in self._ensemble:
             for offset, kind, fields in event.records:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
+                for entry, value in entries_of(kind, fields) if self._claim else ():
+                    self._since_claim.setdefault(entry, []).append(value)
                 if kind == "TopicRecord" and self._created.get(fields["name"], ("",))[0] != fields["topic_id"]:
                     self._created[fields["name"]] = fields["topic_id"], event.index
         elif event.role == "controller":
@@ -122,6 +129,21 @@ class Handover(MigrationChecker):
                     event,
                     claim,
                 )
+        for entry, value in taken.items():
+            if entry not in self._claimed and not self._is_new_partition(entry):
+                self.compared(WHOLE)
+                if value not in self._since_claim.get(entry, [None]):
+                    self.report(
+                        WHOLE,
+                        f"The quorum took over the metadata at {seconds(event.time_us)}, with {value} for "
+                        f"{describe_entry(entry)}, which ZooKeeper did not have.",
+                        event,
+                        claim,
+                    )
+
+    def _is_new_partition(self, entry: Entry) -> bool:
+        """Whether it is a partition of one of ZooKeeper's topics. The history shows it only once it has a state."""
+        return entry[0] in ("replicas", "state") and entry[1] in self._zookeeper.topics
 
     def _may_be_deleted(self, entry: Entry) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""

@@ -32,8 +32,8 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.metadata.entries import REQUESTED
 from fencepost.checkers.kafka.offsets.commits import entry_at
+from fencepost.checkers.kafka.registers.rules import REQUESTED
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import PartitionLedger

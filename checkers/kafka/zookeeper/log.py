@@ -10,6 +10,12 @@ Examples of violations:
   ZOOKEEPER-4785). Both lose power, and the leader of epoch 6 never gets that history.
 - ZkNoIllegalState: a leader asks a server to truncate its log below its snapshot.
 
+*ZkTotalOrder.* The data and versions of a server's znodes equal a replay of the committed transactions up to its zxid.
+They are compared at each snapshot, when it begins to serve, and when the process or the run ends.
+
+*ZkCommittedTxnDurable.* A server that begins to serve has applied all that was committed before it looked for a leader.
+At the end of the run, a healthy server has applied all that is older than a second.
+
 *ZkOneLeaderPerEpoch*, *ZkLogMatching*, *ZkCommittedTxnDurable.* A wiped disk makes a finding a loss by design only if a
 majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
@@ -18,9 +24,12 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.kafka.zookeeper.trees import CommittedTrees
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
@@ -149,6 +158,10 @@ class ZooKeeperLog(BaseChecker):
         #: (the index of a wipe that left too few copies, the newest epoch that any server had accepted by then)
         self._wiped: list[tuple[int, int]] = []
         self._accepted_epoch = 0
+        #: The wipes that have explained a finding, if any.
+        self._loss = NO_CAUSE
+        self._trees = CommittedTrees()
+        self._copies: list[ev.DerivedState] = []
 
     @property
     def is_applicable(self) -> bool:
@@ -367,6 +380,61 @@ class ZooKeeperLog(BaseChecker):
                 self._committed[zxid] = (event.index, f"server {node} had it when it became leader of epoch {epoch}")
         self._newest_epoch = max(self._newest_epoch, epoch)
 
+    # --- trees --------------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_committed(self, event: ev.ZkCommitted) -> None:
+        self._trees.take(event)
+
+    @handles()
+    def _on_tree(self, event: ev.DerivedState) -> None:
+        if event.what in ("znodes", "snapshot of znodes"):
+            self._copies.append(event)
+        elif event.what == "tree" and not self.header.offers(ev.ZkCommitted.F):
+            self.skip(TOTAL_ORDER, causes.NOT_OBSERVED)  # An earlier release has recorded only digests.
+        if event.what == "znodes" and (role := self._epochs.get(event.node)) and role.state != "looking":
+            looking = self.state.timeline.last(role.index, ev.ZkState, node=event.node) or role
+            self._check_position(event, role, looking.time_us)
+
+    @handles()
+    def _on_end(self, event: ev.QuietEnd) -> None:
+        for tree in self._copies:
+            role = self._epochs.get(tree.node)
+            is_final = tree.what == "znodes" and tree.time_us == event.time_us
+            if is_final and role and role.leader is not None and role.state != "looking":
+                since_us = self.state.faults.healthy_since((tree.node, role.leader))
+                if since_us + self.header.recovery_us.get("quorum", 0) < event.time_us - GRACE_US:
+                    self._check_position(tree, role, event.time_us - GRACE_US)
+
+    def _check_position(self, tree: ev.DerivedState, role: ev.ZkState, until_us: int) -> None:
+        """Check that a serving server has applied what its own or an earlier leader had committed by that time."""
+        commits = self.state.timeline.earlier(tree.index, ev.ZkCommitted)
+        due = next(
+            (one for one in commits if one.time_us < until_us and _epoch_of(one.zxid) <= role.current_epoch), None
+        )
+        self.compared(DURABLE)
+        if due is not None and tree.offset < due.zxid:
+            message = (
+                f"At {seconds(tree.time_us)} server {tree.node} was {role.state} with a tree at zxid {tree.offset:#x}, "
+                f"although {due.zxid:#x} was committed at {seconds(due.time_us)}."
+            )
+            self._report_with_cause(DURABLE, _epoch_of(due.zxid), message, tree, (due.index,))
+
+    def finish(self) -> Result:
+        """Compare the trees. During an election, one can have transactions that are committed only later, or never."""
+        for copy in self._copies:
+            wrong = self._trees.wrong_folders(copy, _epoch_of(copy.offset) in self._leaders)
+            self.compared(TOTAL_ORDER, wrong is not None)
+            if wrong and self.is_new(copy.node, *wrong):
+                message = (
+                    f"At {seconds(copy.time_us)} the {copy.what} of server {copy.node} at zxid {copy.offset:#x} "
+                    f"differed from a replay of the committed transactions, in {', '.join(wrong)}."
+                )
+                # The replay keeps the transactions that the ensemble has forgotten.
+                cause = self._loss if self._loss.events and self._loss.events[0] < copy.index else NO_CAUSE
+                self.report(TOTAL_ORDER, message, copy, cause=cause)
+        return super().finish()
+
     def _cause(self, epoch: int) -> Cause:
         """Return the disk wipes that explain a finding about this epoch, or `NO_CAUSE`.
 
@@ -376,7 +444,10 @@ class ZooKeeperLog(BaseChecker):
         return Cause(causes.WIPED_DISK, events=wipes) if wipes else NO_CAUSE
 
     def _report_with_cause(self, rule: Rule, epoch: int, message: str, event: Event, others: tuple[int, ...]) -> None:
-        self.report(rule, message, event, others, cause=self._cause(epoch))
+        cause = self._cause(epoch)
+        if cause.reason is not None:
+            self._loss = cause
+        self.report(rule, message, event, others, cause=cause)
 
 
 def _epoch_of(zxid: int) -> int:

@@ -118,6 +118,7 @@ class Benchmark:
         self.recorder = ListeningRecorder()
         self.recorder.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
         self.cluster = _make_cluster(mode, partitions, seed, release, self.recorder)
+        self.cluster.simulation.reports_copies = False
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
     def start_and_settle(self) -> None:

@@ -89,6 +89,7 @@ class Migration:
             OldConsumerConfig(),
             0,
         )
+        self.cluster.simulation.reports_copies = False
         for server in self.cluster.ensemble.values():
             server.on_committed = None  # only checkers need this callback
         per_topic, factor = -(-setup.partitions // setup.topics), setup.kafka.default_replication_factor

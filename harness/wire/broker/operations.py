@@ -34,8 +34,10 @@ FENCED = (
     errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 )
 _DELETIONS: dict[type, str] = {DeleteGroupRequest: "delete-group", OffsetDeleteRequest: "delete-offsets"}
+#: The operation that changes a setting, by the type of its resource if that is not a topic.
+_SCOPES = {"broker": "alter-broker-config", "group": "alter-group-config"}
 #: The operations of `AdminRequest` that no rule needs to see. Any other needs a `Change`.
-_UNRECORDED = ("create-acl", "create-partitions", "describe-quorum", "reassign")
+_UNRECORDED = ("describe-quorum",)
 
 
 class _Operation(NamedTuple):
@@ -106,6 +108,8 @@ class Operations:
         Raises LookupError if the change is not declared. The rules would blame the cluster for it.
         """
         f = request.operation if isinstance(request, AdminRequest) else _DELETIONS.get(type(request))
+        if f == "alter-config":
+            f = _SCOPES.get(request.arguments["resource_type"], f)
         change = next((record for record in frame.api.records if isinstance(record, Change) and record.f == f), None)
         if change is None and f is not None and f not in _UNRECORDED:
             raise LookupError(f"add Change({f!r}, ...) to the records of {frame.api.title}")

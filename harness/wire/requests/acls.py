@@ -88,7 +88,14 @@ def handle_describe(call: Call) -> None:
     call.respond(resources=list(resources.values()))
 
 
-@api(30, "CreateAcls", versions=(1, 3), records=[])
+def _change(request: AdminRequest) -> Described:
+    """Return the key and the value with which the history records the creation or the deletion of an ACL."""
+    given = request.arguments
+    entry = {name: given[name] for name in ("principal", "operation", "permission")}
+    return f"{given['resource_type']}:{given['resource_name']}", entry
+
+
+@api(30, "CreateAcls", versions=(1, 3), records=[Change("create-acl", _change)])
 def handle_create(call: Call) -> None:
     """Create each ACL of the request."""
     refusal = _access_error(call, "ALTER")
@@ -118,14 +125,7 @@ def _respond_create(call: Call, responses: dict[int, Any]) -> None:
     call.respond_after_metadata(responses, results=list(map(error_values, responses.values())))
 
 
-def _deletion(request: AdminRequest) -> Described:
-    """Return the key and the value with which the history records the deletion of an ACL."""
-    given = request.arguments
-    entry = {name: given[name] for name in ("principal", "operation", "permission")}
-    return f"{given['resource_type']}:{given['resource_name']}", entry
-
-
-@api(31, "DeleteAcls", versions=(1, 3), records=[Change("delete-acl", _deletion)])
+@api(31, "DeleteAcls", versions=(1, 3), records=[Change("delete-acl", _change)])
 def handle_delete(call: Call) -> None:
     """Delete the ACLs that match each filter in this broker's metadata."""
     if (refusal := _access_error(call, "ALTER")) is not None:

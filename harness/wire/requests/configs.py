@@ -23,6 +23,7 @@ from fencepost.harness.wire.broker.settings import (
 )
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.model.configuration.known import LOG_PROPERTIES, definitions, is_public, server_fields
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.releases import ELR_FEATURE
@@ -192,14 +193,17 @@ def _broker_config_error(call: Call, broker: str, name: str, value: str) -> Refu
     return None
 
 
-def _topic_change(request: AdminRequest) -> Described | None:
+def _change(request: AdminRequest) -> Described:
     given = request.arguments
-    is_of_topic = given["resource_type"] == "topic"
-    return (given["resource_name"], {"name": given["key"], "value": given["value"]}) if is_of_topic else None
+    is_default = given["resource_type"] == "broker" and not given["resource_name"]
+    return ALL_BROKERS if is_default else given["resource_name"], {"name": given["key"], "value": given["value"]}
 
 
-@api(33, "AlterConfigs", versions=(0, 2), records=[Change("alter-config", _topic_change)])
-@api(44, "IncrementalAlterConfigs", versions=(0, 1), records=[Change("alter-config", _topic_change)])
+_CHANGES = [Change(f, _change) for f in ("alter-config", "alter-broker-config", "alter-group-config")]
+
+
+@api(33, "AlterConfigs", versions=(0, 2), records=_CHANGES)
+@api(44, "IncrementalAlterConfigs", versions=(0, 1), records=_CHANGES)
 def handle_alter(call: Call) -> None:
     """Change the settings of each resource. AlterConfigs also deletes the settings that it does not name."""
     resources = call.request.resources

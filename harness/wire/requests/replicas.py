@@ -56,7 +56,12 @@ def _error_of(_: Named, response: Any) -> Values:
     return error_values(response)
 
 
-@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[])
+def _move(request: AdminRequest) -> Described:
+    given = request.arguments
+    return f"{given['topic']}-{given['partition']}", {"replicas": given["replicas"]}
+
+
+@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[Change("reassign", _move)])
 def handle_alter_reassignments(call: Call) -> None:
     """Begin or cancel the reassignment of each partition."""
     may_resize = call.request.get("allow_replication_factor_change", True)

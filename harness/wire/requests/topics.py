@@ -184,7 +184,12 @@ def _respond_delete(call: Call, responses: dict[tuple[str | None, bytes | None],
     call.respond_after_metadata(responses, responses=results)
 
 
-@api(37, "CreatePartitions", versions=(0, 3), records=[])
+def _growth(request: AdminRequest) -> Described | None:
+    given = request.arguments
+    return None if given["validate_only"] else (given["name"], {"count": given["count"]})
+
+
+@api(37, "CreatePartitions", versions=(0, 3), records=[Change("create-partitions", _growth)])
 def handle_create_partitions(call: Call) -> None:
     """Raise the number of partitions of each topic, or only validate that."""
     image, requests = call.image, dict[str, AdminRequest | Refusal]()

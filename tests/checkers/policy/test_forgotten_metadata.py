@@ -6,10 +6,10 @@ import pytest
 from checked_history import broken_rules, results_of
 from partition_history import INVOKE, OK, PartitionHistory
 
-from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.derived.metadata import Images
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
-from fencepost.checkers.kafka.metadata.reads import MetadataReads
+from fencepost.checkers.kafka.registers.reads import MetadataReads
+from fencepost.checkers.kafka.registers.writes import MetadataEntries
 from fencepost.histories.event import FAULT
 
 NODES = {1: "broker", 101: "controller", 102: "controller"}
@@ -48,7 +48,7 @@ class Forgetful(PartitionHistory):
 
     def creates(self, name: str, is_committed: bool = True) -> None:
         fields = {"name": name, "topic_id": f"{name}@{len(self.events)}"}
-        self.add(INVOKE, "create-topic", process=1, key=name, value={})
+        self.add(INVOKE, "create-topic", process=1, key=name, value={"partitions": 0})
         if is_committed:
             self.log.append(("TopicRecord", fields))
             self.applies(101)
@@ -66,7 +66,7 @@ class Forgetful(PartitionHistory):
         self.observe("derived-state", node, None, {"what": "image", "offset": 2, "rows": rows})
 
     def broken(self) -> list[str]:
-        results = results_of(self.header, self.events, Images, ClientMetadata, MetadataReads)
+        results = results_of(self.header, self.events, Images, MetadataEntries, MetadataReads)
         return [violation.rule for result in results for violation in result.violations]
 
 

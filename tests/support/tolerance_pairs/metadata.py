@@ -84,13 +84,44 @@ def decision_without_an_offset(is_wrong):
 
 
 @pair(causes.NOT_OBSERVED, "CommittedMetadataRead")
-def read_without_an_offset(is_wrong):
-    """A ZooKeeper-mode broker lists no topic. Outside: a broker does so that has applied its creation."""
-    history = Cluster()
-    history.asks(
-        "describe-topics", None, {}, OK, {"topics": {}, "node": 1, "offset": history.offset - 1 if is_wrong else -1}
-    )
-    return checked(history.header, history.events, "metadata-reads")
+def read_of_an_earlier_release(is_wrong):
+    """A ZooKeeper-mode broker lists an unknown topic. Outside: the history has the updates that brokers accept."""
+    history = Cluster(mode="zk", zookeepers=[201], observations=observations(is_wrong))
+    history.asks("describe-topics", None, {}, OK, {"topics": {"a": "id"}, "node": 1, "offset": -1})
+    history.observe("derived-state", 1, None, {"what": "metadata cache", "rows": {}})
+    return checked(history.header, history.events, "broker-caches")
+
+
+def observations(are_all: bool) -> list[str]:
+    """Return the observations of this release, or those of an earlier one."""
+    return [name for name in OBSERVATIONS if are_all or name not in ("update-accepted", "forward-answered")]
+
+
+@pair(causes.NOT_OBSERVED, "AcknowledgedMetadataWrite")
+def voter_change_of_an_earlier_release(is_wrong):
+    """Outside: the history would show the committed voters."""
+    history = WrittenHistory(observations=observations(is_wrong))
+    for phase in (INVOKE, OK):
+        history.client(phase, "add-controller", "4", {"directory": "d"})
+    return checked(history.header, history.recorder.events, "metadata-entries")
+
+
+@pair(causes.NOT_OBSERVED, "MetadataWritesLinearizable")
+def acl_that_an_application_may_have_created(is_wrong):
+    """Outside: the history would show the application's request."""
+    history = WrittenHistory(observations=observations(is_wrong), application={})
+    history.applied(1, 1, "d", (0, *ACL_RECORD))
+    return checked(history.header, history.recorder.events, "metadata-entries")
+
+
+@pair(causes.NOT_OBSERVED, MATCHES)
+def snapshot_of_an_earlier_release(is_wrong):
+    """Outside: the history has its content."""
+    history = with_topic(observations=observations(is_wrong))
+    history.observe("raft-snapshot-created", 1, {"end_offset": 2})
+    if is_wrong:
+        history.observe("derived-state", 1, {"what": "snapshot", "offset": 2, "rows": {}})
+    return checked(history.header, history.recorder.events, "derived-images")
 
 
 # --- images and caches ------------------------------------------------------------------------------------------------

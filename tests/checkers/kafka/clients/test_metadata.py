@@ -45,7 +45,7 @@ class Writes(PartitionHistory):
         self.completes(f, name, answer, {"topic_id": f"{name}@{number}"} if answer == OK else None, process)
 
     def result(self) -> Result:
-        result = result_of(self.header, self.events, ClientMetadata)
+        result = result_of(self.header | {"target": "kafka"}, self.events, ClientMetadata)
         assert result.verdict in ("valid", "invalid"), result.notes
         return result
 

@@ -5,8 +5,10 @@ from typing import Any
 import pytest
 from checked_history import broken_rules
 from written_history import WrittenHistory
+from written_metadata import partition
 
-from fencepost.checkers.kafka.metadata.entries import MetadataEntries
+from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
+from fencepost.checkers.kafka.registers.writes import MetadataEntries
 from fencepost.histories.vocabulary import OBSERVATIONS
 
 ACL = {"principal": "User:a", "operation": "READ", "permission": "ALLOW"}
@@ -46,7 +48,9 @@ TOPIC = (0, "TopicRecord", {"name": "orders", "topic_id": "t"})
 
 
 def rules(history: WrittenHistory) -> list[str]:
-    return broken_rules(history.header, history.recorder.events, MetadataEntries)
+    """These histories set their entries without requests. `test_writes` has the rule against that."""
+    broken = broken_rules(history.header, history.recorder.events, MetadataEntries, MetadataReads, ZooKeeperReads)
+    return [rule for rule in broken if rule != "MetadataWritesLinearizable"]
 
 
 def with_entry(setting: tuple[str, Any], **header: Any) -> WrittenHistory:
@@ -82,19 +86,20 @@ def test_a_read_shows_the_entries_at_its_offset(setting, removal, request_, read
 
 @each_entry
 @pytest.mark.parametrize(
-    ("is_removed", "lags", "is_violation"), [(True, False, False), (False, True, False), (False, False, True)]
+    ("is_removed", "answering", "is_violation"), [(True, 1, False), (False, 2, False), (False, 1, True)]
 )
-def test_an_acknowledged_removal_is_committed_unless_a_controller_lags(
-    setting, removal, request_, read, is_removed, lags, is_violation
+def test_an_acknowledged_removal_is_committed_unless_a_replaced_controller_answered(
+    setting, removal, request_, read, is_removed, answering, is_violation
 ):
-    history = WrittenHistory()
-    for node in (1, 2):
-        history.applied(node, 1, "topic", TOPIC)
-    for node in (1,) if lags else (1, 2):
-        history.applied(node, 1001, "set", (1000, *setting))
+    history = WrittenHistory(observations=list(OBSERVATIONS))
+    history.applied(2, 1, "topic", TOPIC)
+    for epoch, node in enumerate((2, 1)):
+        history.observe("controller-claimed", node, {}, controller_epoch=epoch)
+    history.applied(1, 1001, "set", (1000, *setting))
     history.client("invoke", *request_)
     if is_removed:
         history.applied(1, 2001, "removed", (2000, *removal))
+    history.observe("forward-answered", 11, {"operation": request_[0], "controller": answering})
     history.client("ok", *request_)
     assert rules(history) == (["AcknowledgedMetadataWrite"] if is_violation else [])
 
@@ -119,12 +124,14 @@ def test_an_earlier_request_explains_a_removal_only_if_it_is_indeterminate(
     ("zxid", "value", "is_violation"),
     [(1, "7", False), (2, "7", True), (2, "8", False), (1, "9", True), (1, None, True)],
 )
-def test_a_read_from_zookeeper_is_no_older_than_the_slowest_server(zxid, value, is_violation):
+def test_a_read_from_zookeeper_is_no_older_than_the_server_that_answered(zxid, value, is_violation):
     history = with_entry(ENTRIES[3][0], mode="zk", zookeepers=[1, 2])
     history.applied(1, 2001, "changed", (2000, "ConfigRecord", {**SETTING, "value": "8"}))
-    history.observe("zk-apply", 1, {"zxid": 2})
-    history.observe("zk-apply", 2, {"zxid": zxid})
-    describe(history, "describe-config", "orders", {"retention.ms": value} if value else {}, -1)
+    history.client("invoke", "describe-config", "orders", {})
+    for broker, seen in ((11, zxid), (12, 1)):
+        history.observe("zk-answered", broker, {"operation": "GetData", "path": "/config/topics/orders", "zxid": seen})
+    entries = {"retention.ms": value} if value else {}
+    history.client("ok", "describe-config", "orders", {"entries": entries, "node": 11, "offset": -1})
     assert rules(history) == (["CommittedMetadataRead"] if is_violation else [])
 
 
@@ -136,6 +143,7 @@ def test_a_new_topic_on_zookeeper_has_no_setting_of_the_old_one(is_left_over):
     history.client("invoke", "create-topic", "orders", {"configs": {}})
     if not is_left_over:
         history.applied(1, 3001, "replaced", (3000, *ENTRIES[3][1]))
+    history.applied(1, 4001, "created", (4000, "TopicRecord", {"name": "orders", "topic_id": "u"}))
     history.client("ok", "create-topic", "orders", {"topic_id": "u"})
     assert rules(history) == (["AcknowledgedMetadataWrite"] if is_left_over else [])
 
@@ -177,7 +185,7 @@ def test_a_creation_does_not_explain_the_later_removal_of_its_own_settings(heade
     setting, removal, _, _ = ENTRIES[3]
     history, request = WrittenHistory(**header), {"configs": {setting[1]["name"]: setting[1]["value"]}}
     history.client("invoke", "create-topic", "orders", request)
-    history.applied(1, 1001, "created", TOPIC, (1000, *setting))
+    history.applied(1, 1001, "created", TOPIC, (999, *setting), (1000, *partition("t")))
     history.client("ok", "create-topic", "orders", request)
     history.applied(1, 2001, "removed", (2000, *removal))
     assert rules(history) == ["DeletionRequested"]
@@ -195,4 +203,14 @@ def test_a_topics_settings_go_only_until_its_controller_lists_the_deletions_agai
     if has_moved_on:
         history.observe("zk-answered", 11, {"path": "/admin/delete_topics"})
     history.applied(1, 3001, "removed", (3000, *removal))
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("zxid", "expected"), [(0, []), (1, ["AcknowledgedMetadataWrite"])])
+def test_an_acl_survives_its_deletion_only_if_the_zookeeper_server_had_not_seen_it(zxid, expected):
+    setting, _, request, _ = ENTRIES[0]
+    history = with_entry(setting, **ON_ZOOKEEPER)
+    history.client("invoke", *request)
+    history.observe("zk-answered", 11, {"operation": "GetData", "path": "/kafka-acl/topic/orders", "zxid": zxid})
+    history.client("ok", *request)
     assert rules(history) == expected

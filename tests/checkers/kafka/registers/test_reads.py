@@ -1,4 +1,4 @@
-"""The rules about metadata reads and writes, each with a violating history and a valid one."""
+"""The rules about metadata reads, each with a violating history and a valid one."""
 
 from typing import Any
 
@@ -94,70 +94,9 @@ def test_a_broker_that_answers_one_client_from_an_older_offset(process, guilty):
     assert history.rules() == (["MonotonicMetadataRead"] if guilty else [])
 
 
-def write(history: WrittenHistory, f: str, key: str, invoked: dict[str, Any], type_: str, result: Any) -> None:
-    history.client("invoke", f, key, invoked)
-    history.client(type_, f, key, result)
-
-
-@pytest.mark.parametrize(
-    ("f", "key", "invoked", "result"),
-    [
-        ("create-topic", "orders", {"configs": {"retention.ms": "7"}}, {"topic_id": "u"}),
-        ("delete-topic", "orders", {}, {"topic_id": "t"}),
-        ("alter-config", "orders", {"name": "retention.ms", "value": "7"}, {}),
-        ("create-acl", "topic:orders", {"principal": "User:a", "operation": "READ", "permission": "DENY"}, {}),
-    ],
-)
-def test_an_acknowledged_write_that_is_committed(f, key, invoked, result):
+@pytest.mark.parametrize(("broker", "guilty"), [(11, True), (12, False)])
+def test_a_metadata_read_is_no_older_than_its_own_broker(broker, guilty):
     history = committed()
-    write(history, f, key, invoked, "ok", result)
-    assert history.rules() == []
-
-
-@pytest.mark.parametrize(
-    ("f", "key", "invoked", "result"),
-    [
-        ("create-topic", "orders", {"configs": {"retention.ms": "7"}}, {"topic_id": "w"}),
-        ("create-topic", "clicks", {"partitions": 1}, {"topic_id": "t"}),
-        ("delete-topic", "orders", {}, {"topic_id": "u"}),
-        ("alter-config", "orders", {"name": "retention.ms", "value": "8"}, {}),
-        ("create-acl", "topic:orders", {"principal": "User:b", "operation": "READ", "permission": "DENY"}, {}),
-    ],
-)
-def test_an_acknowledged_write_that_is_not_committed(f, key, invoked, result):
-    history = committed()
-    write(history, f, key, invoked, "ok", result)
-    assert history.rules() == ["AcknowledgedMetadataWrite"]
-    history = committed()
-    write(history, f, key, invoked, "info", None)
-    assert history.rules() == []
-
-
-@pytest.mark.parametrize(
-    ("topic", "name", "guilty"),
-    [("orders", "min.insync.replicas", False), ("orders", "retention.ms", True), ("clicks", "retention.ms", True)],
-)
-def test_deleting_an_absent_setting_needs_no_record(topic, name, guilty):
-    history = WrittenHistory()
-    history.commit(9)
-    history.applied(
-        1,
-        2,
-        "image",
-        (0, "TopicRecord", {"name": "orders", "topic_id": "t"}),
-        (
-            1,
-            "ConfigRecord",
-            {"resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": "7"},
-        ),
-    )
-    write(history, "alter-config", topic, {"name": name, "value": None}, "ok", {})
-    assert history.rules() == (["AcknowledgedMetadataWrite"] if guilty else [])
-
-
-def test_deleting_a_setting_of_a_topic_that_never_had_one():
-    history = WrittenHistory()
-    history.commit(9)
-    history.applied(1, 1, "image", (0, "TopicRecord", {"name": "orders", "topic_id": "t"}))
-    write(history, "alter-config", "orders", {"name": "retention.ms", "value": None}, "ok", {})
-    assert history.rules() == []
+    history.applied(broker, 39, "image", role="broker")
+    describe_topics(history, {}, 36)
+    assert history.rules() == (["CommittedMetadataRead"] if guilty else [])

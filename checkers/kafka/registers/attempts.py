@@ -1,0 +1,151 @@
+"""How often a request can have taken effect, and how stale the server was that answered it.
+
+Both follow from what other nodes have observed. No figure of the answering server counts.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import takewhile
+from typing import NamedTuple, TypeVar
+
+from fencepost.checkers.kafka.registers.committed import Version
+from fencepost.checkers.kafka.registers.effects import ChangeRequest, SettingRequest, resource_of
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.timeline import Timeline
+from fencepost.checkers.state.znode_writes import is_answered, read_offsets
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAIL, OK
+from fencepost.histories.header import Header
+from fencepost.histories.zxids import QUORUM_BASE
+
+_Forward = TypeVar("_Forward", ev.ForwardAnswered, ev.ForwardUnanswered)
+#: A client records these errors as indeterminate, because an earlier attempt may have caused them. The attempt that
+#: got the error has ended.
+_REFUSALS = frozenset(
+    {
+        *("TOPIC_ALREADY_EXISTS", "UNKNOWN_TOPIC_OR_PARTITION", "INVALID_REPLICA_ASSIGNMENT"),
+        *("NO_REASSIGNMENT_IN_PROGRESS", "BROKER_ID_NOT_REGISTERED", "DUPLICATE_VOTER", "VOTER_NOT_FOUND"),
+    }
+)
+
+
+@dataclass(slots=True)
+class Request:
+    """A client's operation. `completion` is None while it is open."""
+
+    invocation: ChangeRequest
+    completion: ChangeRequest | None = None
+
+    @property
+    def success(self) -> ChangeRequest | None:
+        """Its completion, if that is an acknowledgement."""
+        return self.completion if self.completion is not None and self.completion.type == OK else None
+
+    @property
+    def end(self) -> int:
+        """The index of its completion."""
+        return NOW if self.completion is None else self.completion.index
+
+
+class Attempts(NamedTuple):
+    """The attempts of a request that got no acknowledgement.
+
+    number: how many there are; None if the history does not show that.
+    until: the index of the event after which none of them can take effect.
+    """
+
+    number: int | None
+    until: int
+
+
+class RequestPaths:
+    """Follows requests from their clients to the servers that executed them."""
+
+    def __init__(self, header: Header, timeline: Timeline) -> None:
+        self._header = header
+        self._timeline = timeline
+        # Earlier releases have recorded neither.
+        self._has_resends = ev.ForwardUnanswered.F in (header.observations or ()) or header.mode == "zk"
+        self.has_answers = ev.ForwardAnswered.F in (header.observations or ())
+
+    def is_on_zookeeper(self, version: Version) -> bool:
+        """Whether a version was committed in ZooKeeper."""
+        return version.event is not None and version.event.node in self._header.zookeepers
+
+    def unacknowledged(self, request: Request) -> Attempts:
+        """Count the client's unanswered attempts, and those that a broker has added when it forwarded them."""
+        completion = request.completion
+        if completion is None:
+            return Attempts(None, NOW)
+        is_refused = completion.error in _REFUSALS
+        own = 0 if completion.type == FAIL else max(0, completion.open_attempts - is_refused)
+        until = NOW if own else completion.index
+        if not self._has_resends:
+            return Attempts(0 if completion.type == FAIL and not self._is_growth(request) else None, until)
+        resends = len(list(self._forwards(ev.ForwardUnanswered, request, until)))
+        # In ZooKeeper these take several steps, and can be refused after a write.
+        has_steps = self._is_growth(request) or (is_refused and isinstance(completion, ev.CreateTopic))
+        number = own + resends + (has_steps and bool(self._header.zookeepers))
+        return Attempts(number, NOW if resends and completion.may_act_later else until)
+
+    @staticmethod
+    def _is_growth(request: Request) -> bool:
+        """Whether it was refused because the partitions exist, which a broker's first attempt may have created."""
+        return isinstance(request.completion, ev.CreatePartitions) and request.completion.error == "INVALID_PARTITIONS"
+
+    def rewrites(self, versions: Sequence[Version]) -> int:
+        """Count the versions whose writer has missed ZooKeeper's response, and so may have written again."""
+        in_zookeeper = filter(self.is_on_zookeeper, versions)
+        return sum(not is_answered(self._timeline, version.offset % QUORUM_BASE) for version in in_zookeeper)
+
+    def known_until(self, request: Request) -> int:
+        """Return the index of an event before which the answering server must have known all committed changes.
+
+        That is the invocation, unless the answer came from a replaced controller or a ZooKeeper server that lags.
+        """
+        invocation = request.invocation
+        if self.has_answers:
+            controllers = [answer.controller for answer in self._forwards(ev.ForwardAnswered, request, request.end)]
+        else:
+            controllers = [*self._header.controllers, *(self._header.brokers if invocation.f == ev.Reassign.F else ())]
+        limits = [self._replacement_of(controller, invocation.index) for controller in controllers]
+        if isinstance(invocation, ev.AclChange) and not (self.has_answers and controllers):
+            path = f"/kafka-acl/{invocation.key.replace(':', '/', 1)}"
+            limits += map(self._first_commit_after, read_offsets(self._timeline, path, invocation.index, request.end))
+        return min([invocation.index, *limits])
+
+    def _forwards(self, kind: type[_Forward], request: Request, until: int) -> Iterator[_Forward]:
+        invocation = request.invocation
+        is_of_config = isinstance(invocation, SettingRequest) and not isinstance(invocation, ev.AlterClient)
+        operation = ev.AlterConfig.F if is_of_config else invocation.f
+        names = None, resource_of(invocation).partition(":")[2]
+        meanwhile = takewhile(lambda event: event.index < until, self._timeline.later(invocation.index, kind))
+        return (event for event in meanwhile if event.operation == operation and event.key in names)
+
+    def _replacement_of(self, controller: int, moment: int) -> int:
+        """Return when a controller was replaced that still considers itself active at this moment; otherwise NOW."""
+        kinds = ev.ControllerClaimed, ev.ControllerRenounced, ev.NodeStopped
+        claim = self._timeline.last(moment, *kinds, node=controller)
+        if not isinstance(claim, ev.ControllerClaimed):
+            return NOW
+        quorum = self._timeline.quorum
+        for other in self._timeline.all(ev.ControllerClaimed):
+            is_of_same_mode = (other.node in quorum) == (controller in quorum)
+            if is_of_same_mode and other.controller_epoch > claim.controller_epoch:
+                return min(other.index, self._handover_after(claim))
+        return self._handover_after(claim)
+
+    def _handover_after(self, claim: ev.ControllerClaimed) -> int:
+        if claim.node in self._timeline.quorum:
+            return NOW
+        commits = self._timeline.later(claim.index, ev.MetadataApplied)
+        return next((commit.index for commit in commits if commit.node in self._timeline.quorum), NOW)
+
+    def _first_commit_after(self, offset: int) -> int:
+        """Return the index of the first committed change that a ZooKeeper server at this offset may lack."""
+        first = NOW
+        for commit in self._timeline.earlier(NOW, ev.MetadataApplied):
+            if commit.node in self._header.zookeepers and (commit.end_offset - 1) % QUORUM_BASE <= offset:
+                break
+            first = commit.index
+        return first

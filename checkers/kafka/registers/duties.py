@@ -1,0 +1,60 @@
+"""The changes of entries that the cluster makes without a request. Any other change needs one."""
+
+from fencepost.checkers.kafka.registers.committed import Assignment, Entry, Kind, Registers, Version
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.znode_writes import is_cleaned_up
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
+
+_INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC, REMOTE_METADATA_TOPIC)
+
+
+class Duties:
+    """Decides about each version when it is committed."""
+
+    def __init__(self, state: SharedState, registers: Registers) -> None:
+        self._state = state
+        self._registers = registers
+        #: (topic id, setting) for each setting that was removed from ZooKeeper after its topic
+        self._cleaned: set[tuple[str, str]] = set()
+
+    def of(self, entry: Entry, version: Version, on_zookeeper: bool) -> str | None:
+        """Return the duty that explains a new version, or None if it needs a request."""
+        topic = self._registers.topic_of(entry) or ""
+        is_removal = version.value is None
+        if topic in _INTERNAL_TOPICS and not is_removal and self._is_of_creation(entry, version, on_zookeeper):
+            return "internal topic"
+        match entry.kind:
+            case Kind.ASSIGNMENT if version.before and version.value == Assignment(version.before.target):
+                return "end of a reassignment"
+            case Kind.SETTING if version.record == "RemoveTopicRecord":
+                return "deleted topic"
+            case Kind.SETTING if is_removal and on_zookeeper and self._uses_cleanup(topic, entry.name):
+                return "deleted topic"
+            case Kind.TOPIC if is_removal and on_zookeeper and self._may_have_old_mark(topic):
+                return "earlier deletion of this name"
+            case Kind.REGISTRATION if on_zookeeper or not is_removal:
+                return "broker's session"
+            case Kind.VOTER if not self._registers.table_at(Kind.VOTER, "", version.offset - 1):
+                return "initial voters"
+        return None
+
+    def _is_of_creation(self, entry: Entry, version: Version, on_zookeeper: bool) -> bool:
+        if entry.kind != Kind.SETTING:
+            return version.before is None
+        # In ZooKeeper, a broker that loses the race to create the topic still writes its settings.
+        first = self._registers.versions(entry)[1]
+        return version.is_of_new_topic or (on_zookeeper and first.is_of_new_topic and first.value == version.value)
+
+    def _uses_cleanup(self, topic: str, setting: str) -> bool:
+        """Whether a controller may still be removing the settings of a deleted topic. It removes each only once."""
+        for topic_id in reversed(self._registers.ids_of(topic)):
+            is_due = topic_id in self._state.metadata.removed and (topic_id, setting) not in self._cleaned
+            if is_due and not is_cleaned_up(self._state.timeline, topic_id):
+                self._cleaned.add((topic_id, setting))
+                return True
+        return False
+
+    def _may_have_old_mark(self, topic: str) -> bool:
+        previous = self._registers.ids_of(topic)[-2:-1]
+        return any(old in self._state.metadata.removed and self._state.may_keep_mark(old) for old in previous)

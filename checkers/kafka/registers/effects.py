@@ -1,0 +1,187 @@
+"""What each kind of request does to the entries of the metadata."""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.registers.committed import Entry, Kind, Registers, Version, as_text
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import split_partition
+
+SettingRequest = ev.SettingChange | ev.AlterBrokerConfig | ev.AlterGroupConfig
+_PartitionRequest = ev.CreateTopic | ev.CreatePartitions | ev.Reassign
+_NodeRequest = ev.AddController | ev.RemoveController | ev.UnregisterBroker
+#: The operations that change entries.
+ChangeRequest = SettingRequest | _PartitionRequest | _NodeRequest | ev.DeleteTopic | ev.AclChange
+
+
+class Effect(NamedTuple):
+    """What one attempt of a request does to one entry.
+
+    value: what it asks for, in words; None for a removal.
+    creates: whether it can have created a version.
+    accepts: whether it can succeed at a version without changing it; None if it never can.
+    is_deferred: the controller may carry it out after the response.
+    """
+
+    entry: Entry
+    value: str | None
+    creates: Callable[[Version], bool]
+    accepts: Callable[[Version], bool] | None
+    is_deferred: bool = False
+
+
+class Effects:
+    """Lists the effects of requests, once all records are known.
+
+    is_on_zookeeper: whether a version was committed in ZooKeeper.
+    """
+
+    def __init__(self, registers: Registers, is_on_zookeeper: Callable[[Version], bool]) -> None:
+        self._registers = registers
+        self._is_on_zookeeper = is_on_zookeeper
+
+    def of(self, request: ChangeRequest, success: ChangeRequest | None) -> Iterator[Effect]:
+        """Yield the effects of one attempt. success: its successful response, if any."""
+        topic_id = success.topic_id if isinstance(success, ev.TopicChange) else None
+        match request:
+            case ev.CreateTopic():
+                yield from self._of_creation(request, topic_id)
+            case ev.DeleteTopic():
+                yield self._of_deletion(request.key, topic_id)
+            case ev.CreatePartitions():
+                yield from self._of_new_partitions(request, topic_id, request.count_)
+            case ev.Reassign():
+                yield from self._of_reassignment(request, topic_id)
+            case ev.AclChange():
+                yield _of_acl(request, success)
+            case ev.AddController():
+                yield _write(Entry(Kind.VOTER, "", str(request.key)), str(request.directory))._replace(accepts=None)
+            case ev.RemoveController():
+                yield _write(Entry(Kind.VOTER, "", str(request.key)), None)._replace(accepts=None)
+            case ev.UnregisterBroker():
+                yield _write(Entry(Kind.REGISTRATION, "", str(request.key)), None)
+            case ev.AlterConfig() if success and not self._registers.ids_of(request.key):
+                yield _write(Entry(Kind.TOPIC, "", request.key), "present")
+            case _:
+                yield _write(Entry(Kind.SETTING, resource_of(request), request.name), as_text(request.value_))
+
+    def _of_creation(self, request: ev.CreateTopic, topic_id: str | None) -> Iterator[Effect]:
+        yield Effect(
+            Entry(Kind.TOPIC, "", request.key),
+            topic_id or "any id",
+            lambda version: version.before is None and topic_id in (None, version.value),
+            None,
+        )
+        resource = resource_of(request)
+        given = {Entry(Kind.SETTING, resource, name): as_text(text) for name, text in (request.configs or {}).items()}
+        for entry, value in {**dict.fromkeys(self._registers.entries(Kind.SETTING, resource)), **given}.items():
+            yield _write(entry, value)._replace(creates=partial(self._is_initial_setting, value))
+        yield from self._of_new_partitions(request, topic_id, len(request.assignments or ()) or request.partitions)
+
+    def _is_initial_setting(self, value: str | None, version: Version) -> bool:
+        """In ZooKeeper, a creation replaces the settings before it learns whether the name is still free."""
+        return version.value == value and (version.is_of_new_topic or self._is_on_zookeeper(version))
+
+    def _of_new_partitions(
+        self, request: ev.CreateTopic | ev.CreatePartitions, topic_id: str | None, count: int
+    ) -> Iterator[Effect]:
+        """Yield the creation of each partition below `count`. If that is -1, the broker's default decides."""
+        lives = {one.value: one for one in self._registers.versions(Entry(Kind.TOPIC, "", request.key)) if one.value}
+        for one in (known_id for known_id in lives if topic_id in (None, known_id)):
+            known = len(self._registers.entries(Kind.ASSIGNMENT, one))
+            # A ZooKeeper-mode broker answers once its cache has leaders, which may be those of an earlier topic.
+            is_deferred = self._is_on_zookeeper(lives[one]) and (topic_id is None or lives[one].number > 1)
+            is_deferred |= topic_id is None and any(map(self._is_on_zookeeper, self._first_assignments(one)))
+            for index in range(max(1, known) if count < 0 else count if topic_id else min(count, known)):
+                entry = Entry(Kind.ASSIGNMENT, one, str(index))
+                fits = partial(_is_placed_as_asked, request, index)
+                accepts = _is_present if count > 0 or index == 0 else _is_anything
+                yield Effect(entry, "a new partition", fits, accepts, is_deferred)
+
+    def _first_assignments(self, topic_id: str) -> list[Version]:
+        return [self._registers.versions(entry)[1] for entry in self._registers.entries(Kind.ASSIGNMENT, topic_id)]
+
+    def _of_deletion(self, topic: str, topic_id: str | None) -> Effect:
+        entry = Entry(Kind.TOPIC, "", topic)
+        if topic_id is None:
+            return _write(entry, None)
+        versions = self._registers.versions(entry)
+        removal = next((one for one in versions if one.before == topic_id and one.value is None), None)
+        if removal is None or not (
+            self._is_on_zookeeper(removal) or self._is_on_zookeeper(versions[removal.number - 1])
+        ):
+            return Effect(entry, None, lambda version: version is removal, None)
+        # In ZooKeeper mode a deletion marks the name, and succeeds once the topic that it had found is gone.
+        return Effect(entry, None, lambda version: version.value is None, lambda one: one.number >= removal.number)
+
+    def _of_reassignment(self, request: ev.Reassign, topic_id: str | None) -> Iterator[Effect]:
+        topic, index = split_partition(request.key)
+        for one in [topic_id] if topic_id else self._registers.ids_of(topic):
+            entry = Entry(Kind.ASSIGNMENT, one, index)
+            if request.replicas is None:
+                yield Effect(entry, "cancellation", _is_cancellation, _is_at_rest)
+            else:
+                has_target = partial(_has_target, tuple(request.replicas))
+                yield Effect(entry, str(list(request.replicas)), has_target, has_target)
+
+
+def resource_of(request: ChangeRequest | ev.EntriesRead) -> str:
+    """Return the `type:name` of what a request is about."""
+    match request:
+        case ev.AlterBrokerConfig():
+            return f"broker:{'' if request.key == ev.ALL_BROKERS else request.key}"
+        case ev.AlterGroupConfig():
+            return f"group:{request.key}"
+        case ev.Reassign():
+            return f"topic:{split_partition(request.key)[0]}"
+        case ev.TopicChange() | ev.AlterConfig() | ev.DescribeConfig():
+            return f"topic:{request.key}"
+    return str(request.key)
+
+
+def _write(entry: Entry, value: str | None) -> Effect:
+    def has_value(version: Version) -> bool:
+        return bool(version.value == value)
+
+    return Effect(entry, value, has_value, has_value)
+
+
+def _of_acl(request: ev.AclChange, success: ChangeRequest | None) -> Effect:
+    """A KRaft controller's response also says whether the request has changed the entry."""
+    entry = Entry(Kind.ACL, request.key, f"{request.principal} {request.operation} {request.permission}")
+    effect = _write(entry, request.permission if isinstance(request, ev.CreateAcl) else None)
+    match success:
+        case ev.CreateAcl(created=True) | ev.DeleteAcl(deleted=True):
+            return effect._replace(accepts=None)
+        case ev.CreateAcl(created=False) | ev.DeleteAcl(deleted=False):
+            return effect._replace(creates=lambda _: False)
+    return effect
+
+
+def _is_placed_as_asked(request: ev.CreateTopic | ev.CreatePartitions, index: int, version: Version) -> bool:
+    if version.before is not None or isinstance(request, ev.CreatePartitions):
+        return version.before is None
+    if request.assignments:
+        return _has_target(tuple(request.assignments[index]), version)
+    return request.replication_factor in (-1, len(version.value.replicas))
+
+
+def _is_present(version: Version) -> bool:
+    return version.value is not None
+
+
+def _is_anything(_: Version) -> bool:
+    return True
+
+
+def _has_target(replicas: tuple[int, ...], version: Version) -> bool:
+    return version.value is not None and version.value.target == replicas
+
+
+def _is_cancellation(version: Version) -> bool:
+    return version.before is not None and _has_target(version.before.origin, version)
+
+
+def _is_at_rest(version: Version) -> bool:
+    return version.value is not None and version.value.target == version.value.origin
