@@ -19,7 +19,7 @@ from fencepost.harness.application.deployment.known_servers import SERVERS, Want
 from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.items import MOST_BYTES
 from fencepost.harness.application.effects.places import Demands
-from fencepost.harness.application.effects.reading import DATABASE, TABLE, read_dump
+from fencepost.harness.application.effects.reading import DATABASE, TABLE, WRITTEN_TABLE, read_dump
 from fencepost.histories.errors import InputError
 
 pytestmark = pytest.mark.conformance
@@ -39,7 +39,7 @@ def rows_of(cluster: LiveCluster) -> list[tuple[str, Any]]:
     finished = cluster.dependencies.dump("db", 1 << 20)
     assert finished.code == 0, finished.stderr
     lines = (line.split("\t") for line in sorted(finished.stdout.splitlines()))
-    return [(table, json.loads(row)) for table, row in lines if table not in (DATABASE, TABLE)]
+    return [(table, json.loads(row)) for table, row in lines if table not in (DATABASE, TABLE, WRITTEN_TABLE)]
 
 
 def places_of(cluster: LiveCluster) -> dict[str, bool]:
@@ -149,3 +149,11 @@ def test_a_deadlock_of_mysql_rolls_the_transaction_back(server: str) -> None:
             execute("INSERT INTO t VALUES (3)")
             database.commit()
         assert rows_of(cluster) == [("t", {"n": "3"})]
+
+
+@pytest.mark.parametrize("server", ["postgresql", "mysql", "mariadb"])
+def test_a_dump_has_an_empty_table_only_if_it_was_never_written(server: str, tmp_path: Path) -> None:
+    (script := tmp_path / "tables.sql").write_text("""CREATE TABLE unused (n int); CREATE TABLE outbox (n int);
+        INSERT INTO outbox VALUES (1); DELETE FROM outbox WHERE n = 1""")
+    with started(server, script=str(script)) as cluster:
+        assert places_of(cluster) == {"table:unused": False}

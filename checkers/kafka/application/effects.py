@@ -40,6 +40,7 @@ class FoundPipeline(NamedTuple):
     routes: input -> the place that it reached, if the service spreads this output over several places.
     keeps_last: the place holds only the latest input of each key, like a table with upserts.
     after_stop: the inputs whose outputs appeared only when Fencepost stopped the application.
+    copies: a question, if inputs have more than `most` outputs even without faults.
     """
 
     service: str
@@ -59,6 +60,7 @@ class FoundPipeline(NamedTuple):
     routes: Mapping[str, str] = {}
     keeps_last: bool = False
     after_stop: Sequence[str] = ()
+    copies: str = ""
 
     @property
     def places(self) -> list[str]:
@@ -135,6 +137,12 @@ class FoundEffects(NamedTuple):
 def effects_line(destination: str, demand: str) -> str:
     """Return the line of `fencepost.toml` that marks a topic, table or file as required, optional or ignored."""
     return f'effects.{json.dumps(destination, ensure_ascii=False)} = "{demand}"'
+
+
+def number_line(destination: str, number: str) -> str:
+    """Return the line of `fencepost.toml` that states a place's effects per input, such as 2 or 0-1."""
+    value = number if number.isdecimal() else json.dumps(number)
+    return f"effects-per-input.{json.dumps(destination, ensure_ascii=False)} = {value}"
 
 
 def both_answers(destination: str, harmless: str = "optional") -> str:

@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.queries import ApplicationReader
-from fencepost.checkers.kafka.application.rules import PARTIAL, SKIPPED
+from fencepost.checkers.kafka.application.rules import PARTIAL, REPEATED, SKIPPED
 from fencepost.checkers.kafka.application.story import story_of
 from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Party
 from fencepost.histories.event import Event
@@ -43,7 +43,8 @@ def as_question(finding: PipelineDamage, pipeline: FoundPipeline, account: Accou
     if finding.rule is SKIPPED:
         has = len(sides.inputs.keys() & pipeline.outputs)
         parts += [f"it has {has:,} of {count(len(sides.inputs), 'input')}", pipeline.doubt]
-    question = pipeline.question or "; ".join(filter(None, (*parts, both_answers(pipeline.place))))
+    answers = pipeline.copies if finding.rule is REPEATED and pipeline.copies else both_answers(pipeline.place)
+    question = pipeline.question or "; ".join(filter(None, (*parts, answers)))
     cause = f"The cause may be that {damage.blame.evidence}" if damage.blame.party is Party.SETTING else ""
     return with_story(". ".join(filter(None, (question, cause))), sides.reader, damage)
 

@@ -323,6 +323,7 @@ class RunningServices:
     def _note_early_end(self) -> None:
         if all(supervisor.has_ended and not supervisor.failures for _, supervisor in self._started):
             why = "the command ended while --feed was still writing; it must run until it is stopped"
+            why += ", or its service must have exits-when-idle = true"
             self._diagnostics.add_gaps(Gap(GapKind.UNFINISHED, why))
 
     # --- waiting ------------------------------------------------------------------------------------------------------

@@ -55,8 +55,6 @@ class Tracer:
         self._plan = context.plan
         self._span = slice(context.setup.first_event, None)
         self._unusual: UnusualRecord | None = None
-        #: By service, how many errors it has printed. That is known only at the end.
-        self._error_counts: dict[str, int] = {}
         self._dependencies = dependencies
         self._supervisors = supervisors
         self._directory = directory
@@ -74,11 +72,12 @@ class Tracer:
         self._other_stores: dict[str, set[str]] = {}
         self.begin_waiting()
 
-    def begin(self) -> None:
-        """Take a snapshot before the first input, so that old data does not count as the application's output."""
+    def begin(self) -> Dump:
+        """Return a snapshot before the first input, so that old data does not count as the application's output."""
         dependencies = self._plan.deployment.dependencies
         self._dependencies.calls.wanted = [dependency.name for dependency in dependencies if dependency.dump is None]
         self._before = self.dump()
+        return self._before
 
     def dump(self) -> Dump:
         """Return a snapshot of all topics, tables and files. One that is being written may be missing."""
@@ -154,7 +153,6 @@ class Tracer:
         if self._last.unread and not self._only_seeks_dead_letter:
             return None, [Gap(GapKind.NOT_CHECKED, why) for why in self._last.unread]
         self._span = run_record.application_span
-        self._error_counts = {service: len(errors) for service, errors in run_record.processes.logged.items()}
         dump = self._topics.dump(self._topics.committed(is_final=True), run_record.last_event) | self._last.places
         return self._observe(run_record.fed, dump), []
 
@@ -320,5 +318,5 @@ class Tracer:
                 for line in supervisor.complaints.errors
             ]
             error = errors[-1].strip() if errors and deployment.keeps_records else None
-            by_service[service.name] = Surroundings(stores, opaque, error, self._error_counts.get(service.name, 0))
+            by_service[service.name] = Surroundings(stores, opaque, error)
         return by_service

@@ -29,7 +29,7 @@ from fencepost.harness.application.deployment.given import Arguments, filled_fro
 from fencepost.harness.application.deployment.http_requests import read_url
 from fencepost.harness.application.deployment.placeholders import Placeholder
 from fencepost.harness.application.deployment.security import read_users
-from fencepost.harness.application.effects.places import Demand, Demands, Kind, read_demands
+from fencepost.harness.application.effects.places import Demand, Demands, Kind, PerInput, read_demands, read_numbers
 from fencepost.harness.application.processes.command import GRACE_US, Command, Controls, Environment, SettingsFile
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK
@@ -119,6 +119,16 @@ def _with_fed_port_first(service: Service, feeds: Sequence[Feed]) -> Service:
     return replace(service, command=service.command._replace(hosts=tuple(hosts)))
 
 
+def _check_numbers(numbers: Mapping[str, PerInput], pipelines: Sequence[Pipeline]) -> None:
+    """Refuse a number of effects that a pipeline would override."""
+    for pipeline in pipelines:
+        for place in map(Kind.TOPIC.place, pipeline.outputs):
+            if numbers.get(place) not in (None, PerInput(1, 1)):
+                raise InputError(
+                    f"effects-per-input {place}: the pipeline {pipeline} checks it too; remove one of them"
+                )
+
+
 def _check_topics(deployment: Deployment) -> None:
     """Refuse a `key` or a schema for an unknown topic. It would be ignored, and the wrong ids would be compared."""
     known = [*deployment.expected.topics, *deployment.fed, *(topic.name for topic in deployment.cluster.topics)]
@@ -180,6 +190,10 @@ class _Given:
         named = [(pipelines, self.values.dead_letters or ()), *by_service]
         finds_effects = bool(self.values.finds_effects and (self.feeds() or self.values.init))
         demands = read_demands(self.values.effects or ())
+        numbers = read_numbers(self.values.effects_per_input or ())
+        _check_numbers(numbers, pipelines)
+        given = Demands(tuple(demands.items()))
+        demands |= {place: Demand.REQUIRED for place in numbers if given.of(place) is None}
         expect = first_given(self.values.expect, default="each")
         # Without a pipeline, `expect` and `dead-letters` are about the topics that the runs find.
         same_values = finds_effects and not pipelines and expect in ("baseline", "final")
@@ -188,7 +202,7 @@ class _Given:
                 demands.setdefault(Kind.TOPIC.place(topic), Demand.DEAD_LETTERS)
             named = [(writers, texts) for writers, texts in named if writers]
         return Expectations(
-            effects=Demands(tuple(demands.items()), same_values),
+            effects=Demands(tuple(demands.items()), same_values, tuple(numbers.items())),
             finds_effects=finds_effects,
             dead_letters=dead_letters.by_pipeline(named),
             key=places.pop("", "key"),
@@ -256,6 +270,7 @@ class _Given:
             restarts=first_given(*(source.restarts for source in sources), default=0),
             service=name,
             directory=table.get("directory", self._directory(is_typed=False)) if self.typed.command is None else None,
+            exits_when_idle=table.get("exits-when-idle", False),
             hosts=tuple(table.get("hosts", {}).items()),
             settings=tuple(
                 SettingsFile(*name_and_template) for name_and_template in table.get("templates", {}).items()

@@ -28,7 +28,7 @@ from fencepost.harness.application.deployment.placeholders import Placeholder, d
 from fencepost.harness.application.deployment.questions import WATCHED_KEYS, take_questions
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema, read_schemas
 from fencepost.harness.application.deployment.variables import VARIABLE_KEYS, environment_of
-from fencepost.harness.application.effects.places import read_demands
+from fencepost.harness.application.effects.places import read_demands, read_numbers
 from fencepost.harness.application.processes.command import Environment
 from fencepost.harness.application.processes.fixed_hosts import MOST_HOSTS
 from fencepost.histories.errors import InputError
@@ -75,6 +75,10 @@ def _effects(value: object) -> dict[str, str]:
     return {destination: demand.value for destination, demand in demands.items()}
 
 
+def _effects_per_input(value: object) -> dict[str, str]:
+    return {destination: str(number) for destination, number in read_numbers(values.pairs(value)).items()}
+
+
 def _hosts(value: object) -> dict[str, str]:
     hosts = values.pairs(value)
     for address, placeholder in hosts.items():
@@ -104,6 +108,7 @@ KEYS: dict[str, Key] = {
     "broker-property": Key(values.pairs, "properties"),
     "topic-config": Key(values.pairs, "topic_config"),
     "effects": Key(_effects, "effects"),
+    "effects-per-input": Key(_effects_per_input, "effects_per_input"),
     "store": Key(values.word, "store", is_path=True),
     "key": Key(_id_places, "key"),
     **_described(values.word, "schema-registry", "expect", "mode", "kafka-version", "host", "advertised-host"),
@@ -132,6 +137,7 @@ SERVICE_KEYS: dict[str, Convert] = {
     **{key: KEYS[key].convert for key in _INHERITED},
     **VARIABLE_KEYS,
     "directory": values.word,
+    "exits-when-idle": values.flag,
     "hosts": _hosts,
     "templates": _templates,
     **dict.fromkeys(("ready", "after-ready", "kill", "pause", "resume"), values.shell_line),

@@ -40,6 +40,7 @@ class Arguments:
     store: Path | str | None = None
     records: bool | None = None
     init: bool | None = None
+    effects_per_input: Iterable[str] | Mapping[str, str] | None = None
     effects: Iterable[str] | Mapping[str, str] | None = None
     finds_effects: bool | None = None
 

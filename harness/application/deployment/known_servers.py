@@ -14,7 +14,14 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.harness.application.effects.reading import DATABASE, EXPIRING_KEY, LASTING_KEY, LONG_LIVED_KEY, TABLE
+from fencepost.harness.application.effects.reading import (
+    DATABASE,
+    EXPIRING_KEY,
+    LASTING_KEY,
+    LONG_LIVED_KEY,
+    TABLE,
+    WRITTEN_TABLE,
+)
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
@@ -28,12 +35,14 @@ _POSTGRESQL_OPENING = """DO $$ DECLARE login text; BEGIN
 #: These two print the queries that dump the tables.
 _POSTGRESQL_TABLES = f"""SELECT format('VALUES (%1$L), (%2$L || %3$L);
   SELECT %3$L || chr(9) || translate(to_json(whole.*)::text, %4$L, %5$L) FROM %6$s whole;',
-  '{DATABASE}' || chr(9) || current_database(), '{TABLE}' || chr(9),
+  '{DATABASE}' || chr(9) || current_database(),
+  CASE WHEN relkind = 'r' AND pg_relation_size(oid) = 0 THEN '{TABLE}' ELSE '{WRITTEN_TABLE}' END || chr(9),
   replace(oid::regclass::text, '"', ''), chr(10) || chr(13), '  ', oid::regclass) FROM pg_class
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace::regnamespace::text !~ '^(pg_|information_)'"""
 #: The columns of one table may have collations that do not go together.
-_MYSQL_TABLES = f"""SET group_concat_max_len = 1000000;
-  SELECT CONCAT('SELECT "{DATABASE}", ', QUOTE(c.table_schema), '; SELECT "{TABLE}", ', QUOTE(c.table_name),
+_MYSQL_TABLES = f"""SET group_concat_max_len = 1000000 /*!80003 , information_schema_stats_expiry = 0 */;
+  SELECT CONCAT('SELECT "{DATABASE}", ', QUOTE(c.table_schema),
+    '; SELECT "', IF(MAX(update_time) IS NULL, '{TABLE}', '{WRITTEN_TABLE}'), '", ', QUOTE(c.table_name),
     '; SELECT ', QUOTE(c.table_name), ', JSON_OBJECT(', GROUP_CONCAT(QUOTE(column_name), ', CONVERT(',
     IF(data_type REGEXP 'binary|blob|bit|geom|point|linestring|polygon|vector',
       'CONCAT(CHAR(92 USING ascii), "x", HEX(`', 'CONCAT("", (`'),

@@ -42,6 +42,7 @@ class _Attempts:
         self._sample = hints.given.feed or Feed("")
         self._candidates = [] if plan.deployment.feeds or hints.given.feed else candidates_in(hints.folder)
         self._requests: GivenInput | None = None
+        self._has_watched = False
         self._replaced_producers: list[str] = []
         self._recordings: dict[str, Recording] = {}
 
@@ -76,7 +77,9 @@ class _Attempts:
                 feed.topic: self._recordings[feed.topic] for feed in discovery.feeds if feed.topic in self._recordings
             },
         )
-        return replace(discovery, failures=[*discovery.failures, *self._requests_for_input(discovery)])
+        errors = [line for lines in discovery.first_errors.values() for line in lines]
+        failures = [*discovery.failures, *self._requests_for_input(discovery)]
+        return replace(discovery, failures=failures, output=discovery.output or errors)
 
     def _find_effects(self) -> Discovery:
         discovery = self._watch()
@@ -101,9 +104,9 @@ class _Attempts:
         return find_effects(replace(self._plan, deployment=self._deployment), discovery, self._seed, self._progress)
 
     def _watch(self) -> Discovery:
-        return self._redirections.learn(
-            partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates))
-        )
+        learn = self._redirections.learn if self._has_watched else self._redirections.learn_with_compose_names
+        self._has_watched = True
+        return learn(partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates)))
 
     def _observe(
         self, plan: Plan, new_observer: Callable[[LiveCluster, ProgressListener], Observer], deployment: Deployment

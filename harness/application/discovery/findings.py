@@ -46,6 +46,8 @@ class Discovery:
     producers: list[str] = field(default_factory=list)
     #: By topic, what a producer wrote.
     recordings: dict[str, Recording] = field(default_factory=dict)
+    #: The consumers of the fed topics, if none of them has committed its input or written anything.
+    idle: list[ServiceInput] = field(default_factory=list)
     #: The fed topics whose input was rejected or left no effect.
     fruitless: list[str] = field(default_factory=list)
 
@@ -65,6 +67,8 @@ class Discovery:
     refused_earlier: list[str] = field(default_factory=list)
     #: By name, the table of each new dependency. It may have questions.
     dependencies: dict[str, dict[str, object]] = field(default_factory=dict)
+    #: The dependencies to which a service has connected.
+    called: set[str] = field(default_factory=set)
     #: The ports on which a service listens, and those of them that must move so that a second instance can run.
     listening: dict[str, list[int]] = field(default_factory=dict)
     moved_ports: dict[str, list[int]] = field(default_factory=dict)
@@ -72,13 +76,20 @@ class Discovery:
     #: The services that never connected to the cluster, and those that had to be started again.
     silent: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
+    #: The consumers that exit with code 0 when they are idle.
+    exiting: set[str] = field(default_factory=set)
+    #: The services that use Kafka without joining a consumer group.
+    without_group: list[str] = field(default_factory=list)
     #: The application ended by itself.
     has_ended: bool = False
     #: For each service that was started, the first error that it logged after any input began; or no lines.
+    #: It raises no question.
     first_errors: dict[str, list[str]] = field(default_factory=dict)
     #: Why the file is not ready for a test, and the lines of the services' output that explain it.
     failures: list[str] = field(default_factory=list)
     output: list[str] = field(default_factory=list)
+    #: What only the user can state, although a test can run without it.
+    questions: list[str] = field(default_factory=list)
 
     @property
     def without_input(self) -> list[str]:

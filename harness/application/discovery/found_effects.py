@@ -5,12 +5,14 @@ Before that, `unique_ids` chooses the ids of the input. A last run shows whether
 
 from dataclasses import replace
 
+from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.cluster.feeder import FEED_US
 from fencepost.harness.application.deployment.building import with_service
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.findings import Discovery
+from fencepost.harness.application.discovery.proposals import with_questions
 from fencepost.harness.application.discovery.sample import with_repeating_key
 from fencepost.harness.application.discovery.toml_lines import RESTARTS
 from fencepost.harness.application.discovery.unique_ids import ShortRun, run_briefly, with_arriving_tokens
@@ -20,11 +22,12 @@ from fencepost.harness.application.effects.places import Demand
 from fencepost.harness.application.running.plan import Plan, Run
 from fencepost.harness.application.running.second_control import expected_effects
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.histories.text.durations import rough_duration
 
 #: The slowest feed writes so many records.
 _RECORDS = 40
-#: The wait for a service that has only logged errors. It is longer than the default of auto.commit.interval.ms.
-_AFTER_ERRORS_US = 7_000_000
+#: How long a service may be without progress. Kafka Streams commits every 30 s.
+_PATIENCE_US = 35_000_000
 
 
 def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: ProgressListener) -> Discovery:
@@ -35,21 +38,26 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
     # The user's own checks may see what a question is about, and may go by the ids and keys as they are.
     has_own_check = bool(declared.verify or declared.output_ids or declared.needs_baseline)
     may_change_input = not (has_own_check or declared.pipelines)
+    if may_change_input and (
+        idle := [consumer for consumer in discovery.idle if not declared.effects.of(consumer.setting)]
+    ):
+        failure = (
+            f"the input had no effect and was not committed within {rough_duration(int(NO_COMMIT.patience_us))}; give "
+            "a sample that the service accepts, or if it has no output, "
+            f"add {effects_line(idle[0].setting, Demand.IGNORED)}"
+        )
+        return replace(discovery, failures=[failure], fruitless=discovery.fed)
     run = Run("init", seed, is_quiet=True)
-    errors = [line for lines in discovery.first_errors.values() for line in lines]
     completed = replace(plan, deployment=_completed(plan.deployment, discovery))
-    short_run = run_briefly(completed, run, _AFTER_ERRORS_US if errors and discovery.uncommitted else None, progress)
-    if errors and discovery.uncommitted and short_run.changed_places:  # it may work after all, and commit seldom
-        short_run = run_briefly(completed, run, int(NO_COMMIT.patience_us), progress)
+    short_run = run_briefly(completed, run, _PATIENCE_US if discovery.uncommitted else None, progress)
     record = short_run.result.record
     if record.observed is None or record.failures:
         return replace(discovery, failures=[gap.message for gap in record.gaps], output=list(record.output)[-5:])
-    if errors and not (short_run.changed_places and short_run.has_finished):
-        what = "was not committed" if short_run.changed_places else "had no output that can be seen"
-        failure = f"the input {what}, and the application logged errors"
-        return replace(discovery, failures=[failure], output=errors, fruitless=discovery.fed)
+    if discovery.uncommitted and not short_run.has_finished:
+        failure = "the input was not committed; give a sample that the service accepts, or a longer --recover-within"
+        return replace(discovery, failures=[failure], fruitless=discovery.fed)
     if may_change_input and short_run.changed_places:
-        short_run = with_arriving_tokens(short_run, run, int(NO_COMMIT.patience_us), progress)
+        short_run = with_arriving_tokens(short_run, run, _PATIENCE_US, progress)
     effects = expected_effects(short_run.plan, run, short_run.result, progress)
     discovery = _with_effects(discovery, short_run.plan.deployment, effects, has_own_check)
     if effects.effects and (observed := short_run.result.record.observed) is not None:
@@ -57,7 +65,7 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
         discovery.places_of_attempts = {place for request in refused_requests for place in request.reached}
     if may_change_input and not discovery.failures:
         discovery.feeds = _with_repeating_keys(short_run, run._replace(effects=effects), plan.deployment.fed, progress)
-    return discovery
+    return discovery if has_own_check else with_questions(discovery, plan.deployment)
 
 
 def _with_effects(
@@ -71,12 +79,6 @@ def _with_effects(
         is_answered = any(demand in (Demand.IGNORED, Demand.OPTIONAL) for _, demand in demands.given)
         worked = {consumer.source for consumer, _ in discovery.work}
         discovery.fruitless = [topic for topic in discovery.fed if topic not in worked and not is_answered]
-    for consumer in (*effects.unchecked, *effects.rejected):
-        if error := discovery.first_errors.get(consumer.service):
-            discovery.failures = discovery.failures or [
-                f"{consumer} had no output that can be seen, and only logged errors"
-            ]
-            discovery.output = discovery.output or error
     return discovery
 
 
@@ -112,7 +114,11 @@ def _completed(deployment: Deployment, discovery: Discovery) -> Deployment:
     for service in deployment.services:
         hosts = dict(service.command.hosts) | discovery.hosts_of(service.name)
         restarts = service.command.restarts or (RESTARTS if service.name in discovery.restarted else 0)
-        command = service.command._replace(hosts=tuple(hosts.items()), restarts=restarts)
+        command = service.command._replace(
+            hosts=tuple(hosts.items()),
+            restarts=restarts,
+            exits_when_idle=service.command.exits_when_idle or service.name in discovery.exiting,
+        )
         services.append(replace(service, command=command, pipelines=()))
     feeds = [with_service(feed, services) for feed in discovery.feeds]
     topics = {topic.name: topic for topic in (*discovery.topics, *deployment.cluster.topics)}

@@ -26,7 +26,7 @@ from fencepost.harness.wire.server import LOOPBACK
 
 #: Clients log routine answers at these levels, such as "INFO Failed to join group: MemberIdRequiredError".
 _LOW_LEVEL = re.compile(r"^(?:(?!ERROR|WARN|FATAL).){0,100}\b(?:INFO|DEBUG|TRACE)\b")
-_MOST_STARTS = 4
+_MOST_STARTS = 6
 _BACKOFF_US = 1_000_000
 
 
@@ -80,7 +80,7 @@ class Observer(ABC):
 
     @abstractmethod
     def _follow(self) -> bool:
-        """Follow one start. Return False if topics were missing, because a client may not notice them for minutes."""
+        """Follow one start. Return False for another, as after a missing topic, which a client may not notice."""
 
     @abstractmethod
     def _conclude(self) -> None:
@@ -111,7 +111,11 @@ class Observer(ABC):
         self._supervisors = []
         for service in self._deployment.services:
             command = service.command._replace(
-                output=output, guard=self._progress.paused, restarts=self._restarts, backoff_us=_BACKOFF_US
+                output=output,
+                guard=self._progress.paused,
+                restarts=self._restarts,
+                backoff_us=_BACKOFF_US,
+                exits_when_idle=service.command.exits_when_idle or service.name in self._discovery.exiting,
             )
             command = self._cluster.dependencies.given_to(command, self._setup.ports)
             self._supervisors.append(self._cluster.new_supervisor(command, self._deployment.numbers_of(service.name)))

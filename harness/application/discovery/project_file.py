@@ -25,7 +25,8 @@ from fencepost.harness.application.discovery.toml_lines import (
     heading,
     setting,
 )
-from fencepost.harness.application.discovery.wiring import Wiring, placeholder_of
+from fencepost.harness.application.discovery.wiring import Wiring, compose_names, placeholder_of
+from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.nemesis.core.targets import is_topic
@@ -175,13 +176,15 @@ class Draft:
         policy = [*definition.texts_at("restart"), *definition.texts_at("deploy", "restart_policy", "condition"), "no"][
             0
         ]
+        # A name may be a default in the program's code, which Compose resolves without any variable or `depends_on`.
+        unnamed = [server for server in self._project.having(Role.POSTGRESQL, Role.REDIS) if server not in own.servers]
         keys = {
             "directory": own.directory != Path() and own.directory.as_posix(),
             "instances": self._instances[name] > 1 and self._instances[name],
             "restarts": policy not in ("no", "none", "false")
             and int([*re.findall(r":(\d{1,6})", policy), RESTARTS][0]),
             "grace-period": "".join(definition.texts_at("stop_grace_period")),
-            "hosts": own.hosts(),
+            "hosts": own.hosts() | compose_names(unnamed if can_redirect() else ()),
             **own.files,
             **_unapplied(own),
         }

@@ -2,6 +2,8 @@
 
 import os
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from copy import copy
 from dataclasses import replace
 
 from fencepost.harness.application.deployment.dependencies import read_dependencies
@@ -13,14 +15,16 @@ from fencepost.harness.application.discovery.databases import database_table, se
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.hints import Hints
 from fencepost.harness.application.discovery.observer import port_of
-from fencepost.harness.application.discovery.wiring import placeholder_of
+from fencepost.harness.application.discovery.wiring import compose_names, placeholder_of
 from fencepost.harness.application.processes.complaints import DATABASE_PORTS, KAFKA_PORT
 from fencepost.harness.application.processes.connection_guard import is_usual_port
+from fencepost.harness.application.processes.fixed_hosts import MOST_HOSTS
 from fencepost.histories.errors import InputError
 
 #: The default of most clients. It is tried for a program that fails without showing an address.
 _USUAL_BROKER = "localhost:9092"
 _MOST_ATTEMPTS = 6
+_DATABASES = (Role.POSTGRESQL, Role.REDIS, Role.OTHER)
 
 
 class Redirections:
@@ -42,6 +46,45 @@ class Redirections:
         self._can_redirect = can_redirect
         for container in hints.databases:
             self._add_dependency(placeholder_of(container), server_of(container) or "", container)
+
+    def learn_with_compose_names(self, run_once: Callable[[Deployment], Discovery]) -> Discovery:
+        """Like `learn`, but first give each service the names that Compose would resolve for it.
+
+        A name that does not resolve leaves no trace. So each database of the project is started once, and stays if a
+        service connects to it.
+        """
+        containers = self._hints.project.containers if self._hints.project and self._can_redirect else ()
+        databases = [container for container in containers if container.role in _DATABASES and server_of(container)]
+        known = {dependency.name for dependency in self.deployment.dependencies}
+        trial = copy(self)
+        trial.hosts, trial.dependencies, trial.obstacles = {}, dict(self.dependencies), []
+        trial._give_names(databases)
+        if not self.obstacles and trial.deployment.dependencies != self.deployment.dependencies:
+            with suppress(InputError):  # a database that cannot be started may be one that nobody needs
+                known |= run_once(trial.deployment).called
+        self._give_names([database for database in databases if trial._server_for(database) in known])
+        return self.learn(run_once)
+
+    def _server_for(self, container: Container) -> str | None:
+        return next(map(self._server_at, compose_names([container])), None)
+
+    def _give_names(self, databases: Sequence[Container]) -> None:
+        """Replace these containers, and add their names to `hosts`, together with those of the cluster."""
+        names: dict[str, str] = {}
+        for database in databases:
+            server = self._server_for(database)
+            if any(dependency.name == server for dependency in self.deployment.dependencies):
+                names |= dict.fromkeys(compose_names([database]), f"{{{server}}}")
+        # Without a database they are added only if they are needed, because virtual time has no `hosts`.
+        names |= self._cluster_names() if names else {}
+        for service in self.deployment.services:
+            own = dict(service.command.hosts)
+            new = [(address, target) for address, target in names.items() if address not in own]
+            self._add_hosts({service.name: dict(new[: max(0, MOST_HOSTS // 2 - len(own))])})
+
+    def _cluster_names(self) -> dict[str, str]:
+        roles = [Role.BROKER] if self.deployment.schema_registry else [Role.BROKER, Role.REGISTRY]
+        return compose_names(self._hints.project.having(*roles)) if self._hints.project else {}
 
     def learn(self, run_once: Callable[[Deployment], Discovery]) -> Discovery:
         """Repeat a run until its programs try no further address that a server of the run can take."""
@@ -70,17 +113,17 @@ class Redirections:
         )
 
     def _with_usual_broker(self, discovery: Discovery, run_once: Callable[[Deployment], Discovery]) -> Discovery:
-        """Try the default address for the services that fail without connecting. Keep it only where it helps."""
+        """Try the default address and Compose's names for the services that never connect. Keep them if they help."""
         unexplained = [
             service.name
             for service in self.deployment.services
             if service.name in discovery.silent
-            and discovery.first_errors[service.name]
-            and not (service.command.hosts or discovery.refused[service.name])
+            and not (_USUAL_BROKER in dict(service.command.hosts) or discovery.refused[service.name])
+            and (discovery.first_errors[service.name] or self._cluster_names().keys() - dict(service.command.hosts))
         ]
         if not (unexplained and self._can_redirect):
             return discovery
-        guess = {name: {_USUAL_BROKER: "{kafka}"} for name in unexplained}
+        guess = {name: {_USUAL_BROKER: "{kafka}"} | self._cluster_names() for name in unexplained}
         again = run_once(_with_hosts(self.deployment, guess))
         if not (helped := {name: hosts for name, hosts in guess.items() if name not in again.silent}):
             return discovery
@@ -150,6 +193,6 @@ class Redirections:
 def _with_hosts(deployment: Deployment, hosts: Mapping[str, Mapping[str, str]]) -> Deployment:
     services = []
     for service in deployment.services:
-        entries = (*service.command.hosts, *hosts.get(service.name, {}).items())
+        entries = tuple((dict(service.command.hosts) | dict(hosts.get(service.name, {}))).items())
         services.append(replace(service, command=service.command._replace(hosts=entries)))
     return replace(deployment, services=tuple(services))

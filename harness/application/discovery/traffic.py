@@ -26,8 +26,12 @@ class Traffic:
         self.groups = defaultdict[str, set[str]](set)
         #: The groups that have subscribed to a topic. Others only elect a leader or share tasks.
         self.subscribers = set[str]()
+        #: The services that a group has given partitions.
+        self.members = set[str]()
         #: The services that have called a dependency.
         self.callers = set[str]()
+        #: The dependencies to which any has connected.
+        self.dependencies = set[str]()
         #: The topics that groups have asked for, and those in which a group has committed a record.
         self.subscribed = set[str]()
         self.committed = set[str]()
@@ -69,6 +73,8 @@ class Traffic:
     def _take(self, event: Event) -> None:
         if isinstance(event, ev.DependencyCall):
             self.callers.add(self._instances[event.instance].name)
+        elif isinstance(event, ev.DependencyConnect):
+            self.dependencies.add(event.key)
         elif isinstance(event, ev.AppJoin) and event.index >= self._first_event:
             self.subscribed.update(event.topics)
         if not isinstance(event, ev.AppRequest) or event.type != OK:
@@ -93,6 +99,7 @@ class Traffic:
             case ev.AppJoin() if event.topics:
                 self.subscribers.add(event.key)
             case ev.AppAssignment():
+                self.members.add(service)
                 self.groups[event.key].update(map(topic_of, event.partitions))
             case ev.AppCommit():
                 self.groups[event.key].update(map(topic_of, event.offsets))

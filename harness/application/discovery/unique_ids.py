@@ -10,7 +10,6 @@ from pathlib import Path
 
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.sample import repeating_ids, with_unique
-from fencepost.harness.application.effects.places import Kind, kind_of
 from fencepost.harness.application.effects.traces import REQUESTS
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import Plan, Run, run_directory
@@ -36,12 +35,8 @@ class ShortRun:
         """The topics, tables and files to which the services have written, except for logs and dead letters."""
         if (observed := self.result.record.observed) is None:
             return set()
-        return {
-            place
-            for place, items in observed.control.traces.new.items()
-            if observed.demands.is_work(place)
-            and any(kind_of(place) is not Kind.TOPIC or item.writer is not None for item in items)
-        }
+        traces = observed.control.traces
+        return {place for place in traces.new if observed.demands.is_work(place) and traces.is_written(place)}
 
     def traced_places(self, *feeds: Feed) -> set[str]:
         """Return those `changed_places` that contain the unique ids of at least two inputs of these feeds.

@@ -16,6 +16,7 @@ from fencepost.harness.application.deployment.questions import MARK, WATCHED_KEY
 from fencepost.histories.errors import InputError
 
 SIGNATURE = "# Written by `fencepost exec --init`"
+_DOTTED_KEYS = ("effects", "effects-per-input")
 
 
 def own_text(path: Path) -> str:
@@ -52,12 +53,12 @@ def update(
         if "topic" in new:
             new["topic"] = [*([old_topics] if isinstance(old_topics, str) else old_topics), *new["topic"]]
         # As dotted keys, they leave room for the line that a later result asks the user to paste.
-        is_dotted = "effects" not in document or "\neffects." in document.as_string()
-        top_lines = [line for line in lines if is_dotted and line.removeprefix("# ").startswith("effects.")]
+        dotted = [key for key in _DOTTED_KEYS if key not in document or f"\n{key}." in document.as_string()]
+        top_lines = [line for line in lines if line.removeprefix("# ").partition(".")[0] in dotted]
         if new.pop("never", None):  # its line keeps the comment that says why
             document.pop("never", None)
             top_lines += [line for line in lines if line.startswith("never =")]
-        _merge(document, {key: value for key, value in new.items() if not (key == "effects" and is_dotted)})
+        _merge(document, {key: value for key, value in new.items() if key not in dotted})
         text = _with_top_lines(document.as_string(), top_lines)
         tomllib.loads(text)
         _replace(path.resolve(), text)

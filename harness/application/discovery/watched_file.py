@@ -3,13 +3,14 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.kafka.application.effects import effects_line
+from fencepost.checkers.kafka.application.effects import effects_line, number_line
 from fencepost.harness.application.deployment.config_file import SERVICE_NAME
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.questions import MARK, SAMPLE_QUESTION
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.discovery.findings import Discovery
+from fencepost.harness.application.discovery.proposals import REPLICAS_QUESTION, effect_lines
 from fencepost.harness.application.discovery.toml_lines import (
     ALLOW_HINT,
     RESTARTS,
@@ -19,7 +20,7 @@ from fencepost.harness.application.discovery.toml_lines import (
     setting,
 )
 from fencepost.harness.application.discovery.updating import SIGNATURE
-from fencepost.harness.application.effects.places import Demand, Kind, kind_of, read_demands
+from fencepost.harness.application.effects.places import read_demands, read_numbers
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,9 +52,11 @@ class WatchedFile:
         yield from (
             setting(key, value)
             for key, value in settings.items()
-            if key not in ("topic", "pipeline", "effects", "never")
+            if key not in ("topic", "pipeline", "effects", "effects-per-input", "never")
         )
         yield from (effects_line(*pair) for pair in read_demands(_texts(settings.get("effects"))).items())
+        for place, number in read_numbers(_texts(settings.get("effects-per-input"))).items():
+            yield number_line(place, str(number))
         if self.never and not self._never_aborted():
             yield setting("never", self.never)
         yield from self._top_lines()
@@ -104,7 +107,7 @@ class WatchedFile:
     def _top_lines(self) -> Iterator[str]:
         """Yield the keys before the first table, apart from the topics."""
         deployment, discovery = self.deployment, self.discovery
-        yield from self._effect_lines()
+        yield from effect_lines(discovery, deployment)
         if values := self._never_aborted():
             yield setting("never", [*self.never, *values]) + "  # the recorded producer uses no transactions"
         if discovery.same_keys and not deployment.expected.pipelines:
@@ -118,30 +121,6 @@ class WatchedFile:
             # One that writes its own input never catches up.
             can_catch_up = discovery.groups and not discovery.read & discovery.written
             yield "until-caught-up = true" if can_catch_up else 'duration = "20s"'
-
-    def _effect_lines(self) -> Iterator[str]:
-        """Mark the places as required, so that a later version of the program cannot drop one and pass."""
-        if (effects := self.discovery.effects) is None:
-            return
-        expected = self.deployment.expected
-        named = {Kind.TOPIC.place(topic) for topic in expected.topics}
-        inexact = {state.place for state in effects.states}
-        inexact.update(effect.place for effect in effects.effects if effect.only is not None)
-        for consumer in effects.consumers:
-            places = [place for worker, place in self.discovery.work if worker == consumer]
-            if consumer in effects.rejected:
-                yield comment(f"It seems that {consumer} rejects its input. Give the feed a real sample.")
-            elif not places:
-                yield comment(f"No lasting effect of {consumer} was found.")
-            elif new := [place for place in places if place not in named and expected.effects.of(place) is None]:
-                yield comment(f"The effects of {consumer}.")
-                named.update(new)
-                for place in new:
-                    # Beside other effects, a call, a statistic or an alert may be meant to be inexact.
-                    is_doubtful = bool(places[1:]) and (place in inexact or kind_of(place) is Kind.CALLS)
-                    is_doubtful |= place in self.discovery.places_of_attempts
-                    line = effects_line(place, Demand.REQUIRED)
-                    yield comment(f'{line}  # or "optional"') if is_doubtful else line
 
     def _feed_table(self, feed: Feed) -> Iterator[str]:
         if feed.topic in self.recorded_files:
@@ -201,6 +180,11 @@ class WatchedFile:
         if service.name in self.discovery.restarted and not service.command.restarts:
             yield "# It had to be started again after an error."
             yield setting("restarts", RESTARTS)
+        if service.name in self.discovery.exiting:
+            line = setting("exits-when-idle", True) + "  # it is then started again"
+            yield line if is_new or service.name else comment(f"In a table [service.NAME] with the command: {line}")
+        if is_new and service.name in self.discovery.without_group and service.instances == 1:
+            yield from (comment(f"It {REPLICAS_QUESTION}"), comment(setting("instances", 2)))
 
 
 def _texts(value: object) -> list[str]:

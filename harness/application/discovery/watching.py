@@ -8,10 +8,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import product
+from pathlib import Path
 
 from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record, prepared
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.topic_access import read_client_records, topics_of
+from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.cluster.watch import WATCH_S
 from fencepost.harness.application.dependencies.own_server import is_listening
@@ -21,7 +23,10 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.candidates import Candidate
 from fencepost.harness.application.discovery.observer import Observer
 from fencepost.harness.application.discovery.requests import first_to_reach_kafka, send_requests
+from fencepost.harness.application.effects.expected import ServiceInput
+from fencepost.harness.application.effects.items import Dump
 from fencepost.harness.application.effects.places import INTERNAL_TOPIC, is_for_failures
+from fencepost.harness.application.effects.traces import Traces
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.listeners import ip_of
@@ -38,7 +43,7 @@ _SLOW_START = Wait(State.STARTING, 30_000_000)
 #: A group may wait for the session of a member of the last start.
 _OLD_SESSION = Wait(State.JOINING, 50_000_000)
 #: Kafka Streams commits every 30 s.
-NO_COMMIT = Wait(State.BEHIND, 35_000_000)
+NO_COMMIT = Wait(State.BEHIND, 30_000_000)
 #: The command may first have to build the program.
 _NO_WORK = Wait(State.STARTING, 120_000_000)
 #: Linux chooses free ports from here on.
@@ -68,8 +73,12 @@ class Watcher(Observer):
         self._restarted = set[str]()
         #: The topics that clients had asked for in vain at the last look.
         self._asked = set[str]()
-        #: What only the running services show: which have given up, and which have a wrong address.
-        self._given_up: list[Supervisor] = []
+        self._tracer = Tracer(
+            cluster.application.context(), cluster.dependencies, (), Path(cluster.plan.directory or "")
+        )
+        #: All topics, tables and files before the first input.
+        self._before: Dump = {}
+        #: Only the running services show whether they have a wrong address.
         self._wrong_addresses: list[str] = []
 
     # --- while the services run ---------------------------------------------------------------------------------------
@@ -88,7 +97,7 @@ class Watcher(Observer):
                 for supervisor in self._supervisors:
                     supervisor.shorten_grace(_STEP_US)
                 break
-            if self._create_missing_topics():
+            if self._create_missing_topics() or self._note_idle_exits():
                 return False
             if discovery.has_ended or discovery.requests:
                 break
@@ -106,9 +115,8 @@ class Watcher(Observer):
         next((supervisor for supervisor in supervisors if not supervisor.has_ended), supervisors[0]).wait(WATCH_S)
         ended = [supervisor for supervisor in supervisors if supervisor.has_ended]
         self._traffic.update()
-        self._restarted.update(supervisor.service for supervisor in supervisors if supervisor.restarts)
-        self._given_up = list(filter(self._has_given_up, ended))
-        self._discovery.has_ended = ended == supervisors or bool(self._given_up)
+        self._restarted.update(supervisor.service for supervisor in supervisors if supervisor.errors)
+        self._discovery.has_ended = ended == supervisors or any(supervisor.failures for supervisor in ended)
         self._progress.at(0, f"topics that it uses: {len(self._traffic.read | self._traffic.written)}")
         return self._milestones() != before
 
@@ -121,13 +129,17 @@ class Watcher(Observer):
         outputs = min(traffic.records.total(), 2 * _RECORDS * (len(traffic.inputs) + (1 if self._has_sent else 0)))
         return len(traffic.fetched), len(traffic.written), outputs, traffic.is_working, len(traffic.missing)
 
-    def _has_given_up(self, ended: Supervisor) -> bool:
-        """Whether a service has ended before its work was done. Many catch a fatal error, and exit with 0."""
-        traffic = self._traffic
-        read = traffic.reads[ended.service]
-        has_output = any(not is_for_failures(topic) for topic in traffic.writes[ended.service])
-        is_batch_job = bool(read & traffic.inputs.difference(self._discovery.fed))  # the setup has written its input
-        return bool(ended.failures) or (bool(read or self._first_error(ended)) and not (has_output or is_batch_job))
+    def _note_idle_exits(self) -> bool:
+        """Return whether a consumer has exited with code 0 for the first time. It is then always started again."""
+        traffic, fed = self._traffic, self._discovery.fed
+        if not fed and traffic.read & traffic.inputs:  # a batch job ends with the input that the setup has written
+            return False
+        ended = (
+            supervisor.service for supervisor in self._supervisors if supervisor.has_ended and not supervisor.failures
+        )
+        exiting = {name for name in ended if traffic.reads[name] - traffic.writes[name]}
+        self._discovery.exiting |= exiting
+        return bool(exiting)
 
     def _misdirected(self, is_sure: bool) -> list[str]:
         advice = {
@@ -162,10 +174,7 @@ class Watcher(Observer):
             yield wait._replace(patience_us=wait.patience_us + _END_US)
         if self._unsent or not (self._traffic.is_working or self._has_sent or self._are_all_waiting_for_requests()):
             yield _NO_WORK
-        # A service that answers its input with errors may never commit it.
-        if not (
-            self._traffic.committed.issuperset(self._discovery.fed) or any(map(self._first_error, self._supervisors))
-        ):
+        if not self._traffic.committed.issuperset(self._discovery.fed):
             yield NO_COMMIT
 
     def _are_all_waiting_for_requests(self) -> bool:
@@ -266,6 +275,8 @@ class Watcher(Observer):
             wanted = [topic for topic in empty if not (INTERNAL_TOPIC.search(topic) or is_for_failures(topic))]
         if (topic := next((topic for topic in wanted if topic in traffic.read and topic not in fed), None)) is None:
             return False
+        if not fed:
+            self._before = self._tracer.begin()
         fed.append(topic)
         feed = feeds.get(topic) or prepared(
             replace(self._sample, topic=topic), self._deployment, self._cluster.registry, self._cluster.variables
@@ -296,12 +307,30 @@ class Watcher(Observer):
         if traffic.inputs - traffic.written:
             discovery.fed = [topic for topic in discovery.fed if topic not in traffic.written]
         discovery.uncommitted = [topic for topic in discovery.fed if topic not in traffic.committed]
+        discovery.called = traffic.dependencies
+        discovery.without_group = [
+            service.name
+            for service in self._deployment.services
+            if (traffic.reads[service.name] or traffic.writes[service.name]) and service.name not in traffic.members
+        ]
         discovery.producers = self._producers()
         discovery.same_keys = list(self._with_same_keys())
         for supervisor in self._supervisors:
             self._note_end(supervisor)
         discovery.failures += self._wrong_addresses
         discovery.failures = discovery.failures or list(self._unfinished_starts())
+        if discovery.fed and discovery.uncommitted == discovery.fed and not (discovery.failures or self._has_effect()):
+            discovery.idle = [
+                ServiceInput(service, topic)
+                for service, topics in traffic.reads.items()
+                for topic in discovery.fed
+                if topic in topics
+            ]
+
+    def _has_effect(self) -> bool:
+        """Whether the services have written to any topic, table or file since the first input."""
+        traces = Traces((), self._tracer.dump(), self._before)
+        return any(map(traces.is_written, traces.new))
 
     def _producers(self) -> list[str]:
         """Return the services that write the others' input, and read no topic, take no request and call nothing."""
@@ -330,13 +359,9 @@ class Watcher(Observer):
 
     def _note_end(self, supervisor: Supervisor) -> None:
         discovery, name = self._discovery, supervisor.service
-        if supervisor in self._given_up:
+        if supervisor.failures:
             discovery.fruitless += [topic for topic in discovery.fed if topic in self._traffic.reads[name]]
-        if supervisor.failures or supervisor in self._given_up:
-            self._note_failure(
-                supervisor,
-                supervisor.failures or [f"{name or 'the command'} ended, but a service must run until it is stopped"],
-            )
+            self._note_failure(supervisor, supervisor.failures)
         elif name in self._restarted:
             discovery.restarted.append(name)
 

@@ -10,7 +10,7 @@ containers' addresses in it by those of the run's servers.
 import os
 import re
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
 from fencepost.harness.application.deployment.questions import MARK
@@ -192,13 +192,7 @@ class Wiring:
         needed = [one for one in (*servers, *self._project.having(Role.OTHER)) if named.intersection(one.hosts)]
         if all(server.role is not Role.BROKER for server in self.servers):
             needed += self._project.having(Role.BROKER)
-        return self._moved_port | {
-            f"{host}:{port}": f"{{{placeholder_of(one)}}}"
-            for one in needed
-            if one not in self.servers
-            for host in one.hosts
-            for port in one.ports
-        }
+        return self._moved_port | compose_names(server for server in needed if server not in self.servers)
 
     def _environment(self) -> dict[str, str]:
         given = self.container.stage.environment
@@ -422,3 +416,13 @@ def _without_password(text: str, server: Container) -> str:
     if server.role is not Role.POSTGRESQL:
         return text
     return re.sub(r"(?i)(password=)[^\s;&]+", rf"\1{_ANY_PASSWORD}", re.sub(r"(://[^\s:/@]*):\S*@", r"\1@", text))
+
+
+def compose_names(servers: Iterable[Container]) -> dict[str, str]:
+    """Return the entries of `hosts` that lead the names of these containers to the servers of a run."""
+    return {
+        f"{host}:{port}": f"{{{placeholder_of(server)}}}"
+        for server in servers
+        for host in server.hosts
+        for port in server.ports
+    }

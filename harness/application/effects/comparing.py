@@ -18,7 +18,8 @@ from fencepost.checkers.kafka.application.effects import (
 )
 from fencepost.harness.application.effects.accounts import ConsumerAccounts, RunView
 from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, values_in
-from fencepost.harness.application.effects.places import Demand, Kind, kind_of, name_of
+from fencepost.harness.application.effects.numbers import is_counted
+from fencepost.harness.application.effects.places import Demand, Kind, is_for_failures, kind_of, name_of
 from fencepost.harness.application.effects.traces import Traces
 from fencepost.histories.text.plurals import count
 
@@ -100,7 +101,7 @@ class Comparison(RunView):
 
     def _pipeline(self, effect: Effect, hashed: Callable[[int], str]) -> FoundPipeline:
         due = effect.due(self.traces).union(self.stale.get(effect.place, ()))
-        most_items = None if all(map(self._is_counted, (effect, *effect.alternatives))) else 1
+        most_items = None if all(map(is_counted, (effect, *effect.alternatives))) else 1
         routes = (effect, *effect.alternatives) if effect.alternatives else ()
         return FoundPipeline(
             service=effect.consumer.service,
@@ -117,14 +118,8 @@ class Comparison(RunView):
             aside={hashed(number): place for number, place in self._aside(effect.consumer).items()},
             routes={hashed(number): route.place for route in routes for number in route.reached(self.traces)},
             keeps_last=effect.keeps_last,
+            copies=effect.copies,
         )
-
-    def _is_counted(self, effect: Effect) -> bool:
-        """Whether duplicates in a place matter.
-
-        A repeated call may have an idempotency key, and a repeated log line does no harm.
-        """
-        return kind_of(effect.place) not in (Kind.CALLS, Kind.QUERIES, Kind.LOG, Kind.CACHE)
 
     def _has_same_input(self, consumer: ServiceInput) -> bool:
         usual = self.expected.inputs[consumer.source]
@@ -152,6 +147,8 @@ class Comparison(RunView):
     def _if_extra(self, effect: Effect) -> Severity:
         if not self.counts(effect):
             return Severity.NOTE
+        if effect.copies and not self.is_required(effect.place):
+            return Severity.QUESTION
         if kind_of(effect.place) is Kind.TOPIC or self.is_required(effect.place):
             return Severity.VIOLATION
         # Beside a place that is right, a row for each attempt may be an audit trail.
@@ -165,7 +162,7 @@ class Comparison(RunView):
         given = self.traces.given(effect.consumer.source)
         reached = effect.reached(self.traces)
         has_extra = any(len(reached.get(number, ())) > effect.most * len(records) for number, records in given.items())
-        return self.demands.is_work(effect.place) and self._is_counted(effect) and not has_extra
+        return self.demands.is_work(effect.place) and is_counted(effect) and not has_extra
 
     # --- failed requests ----------------------------------------------------------------------------------------------
 
@@ -207,12 +204,14 @@ class Comparison(RunView):
     def _doubtful_dead_letters(self, effect: Effect) -> Iterator[Difference]:
         """Ask about missing input that is in a place which may or may not hold dead letters.
 
-        A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries.
+        A key in Redis may hold dead letters, or a lock that was left. A topic that is read may be for retries. And a
+        stated number, like a pipeline, does not let input go just anywhere else.
         """
         lacking = effect.due(self.traces).difference(effect.reached(self.traces), self.spoilt)
         places = Counter(place for number, place in self._aside(effect.consumer).items() if number in lacking)
         for place, inputs in sorted(places.items()):
             is_doubtful = kind_of(place) not in (Kind.TOPIC, Kind.TABLE) or self.is_read(place)
+            is_doubtful |= self.demands.per_input(effect.place) is not None and not is_for_failures(place)
             if is_doubtful and self.demands.of(place) is None:
                 advice = f"if it is set aside there, add {effects_line(place, Demand.DEAD_LETTERS)}"
                 advice += '; "ignored" makes it a loss'
@@ -226,7 +225,8 @@ class Comparison(RunView):
         due = effect.due(self.traces) - self.spoilt - aside
         reached = {number: items for number, items in effect.reached(self.traces).items() if number in due}
         if short := sum(len(items) < effect.least for items in reached.values()):
-            what = f"{effect.place} has fewer items than without faults for {count(short, 'input')}"
+            usual_words = "stated" if self.demands.per_input(effect.place) else "without faults"
+            what = f"{effect.place} has fewer items than {usual_words} for {count(short, 'input')}"
             yield self._difference(effect.place, what, Demand.OPTIONAL)
             return
         # A value that varies, such as a running number, depends on the inputs before it.

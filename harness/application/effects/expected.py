@@ -49,6 +49,8 @@ class Effect(NamedTuple):
     alternatives: other places that an input may reach instead. Each input reaches this place or one of those.
     keeps_last: only the last input of each key must be there.
     is_long_lived: the place's keys expire, but not within a day.
+    copies: a question, if the runs without faults had more than `most` items, which may be duplicates.
+    varying: the fields that seem steady in one run, and differ in another, such as a process id.
     """
 
     consumer: ServiceInput
@@ -65,6 +67,8 @@ class Effect(NamedTuple):
     alternatives: "Sequence[Effect]" = ()
     keeps_last: bool = False
     is_long_lived: bool = False
+    copies: str = ""
+    varying: Sequence[str] = ()
 
     @property
     def places(self) -> list[str]:

@@ -14,6 +14,8 @@ from fencepost.harness.application.effects.items import MOST_BYTES, Dump, Item, 
 from fencepost.harness.application.effects.places import Demand, Demands, Kind, pattern_of
 from fencepost.harness.application.effects.reading import documents_in
 
+_PAGE_HEADER_BYTES = 8
+_OPTION_CHANGES = 3
 _SQLITE_HEADER = b"SQLite format 3\0"
 _JOURNALS = ("-journal", "-wal")
 _NO_DATA = (*_JOURNALS, "-shm", ".pid", ".lock", ".pyc")
@@ -85,7 +87,7 @@ def _files_in(directory: Path) -> Iterator[Path]:
 
 
 def _tables_of(path: Path) -> Dump:
-    """Return the rows of each table of an SQLite file.
+    """Return the rows of each table of an SQLite file. An empty table is listed only if it was never written.
 
     Read a copy, because a reader locks the database, and rolls back the journal of a killed process.
     """
@@ -96,12 +98,26 @@ def _tables_of(path: Path) -> Dump:
         with closing(sqlite3.connect(f"{folder}/copy")) as database:
             database.row_factory = sqlite3.Row
             database.text_factory = lambda data: data.decode(errors="replace")
-            listing = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage AND name NOT GLOB 'sqlite_*'"
+            listing = "SELECT name, rootpage FROM sqlite_master WHERE type = 'table' AND rootpage"
+            listing += " AND name NOT GLOB 'sqlite_*'"
             tables: Dump = {}
-            for [name] in database.execute(listing).fetchall():
+            roots = dict(map(tuple, database.execute(listing)))
+            for name in roots:
                 quoted = name.replace('"', '""')
                 tables[name] = [Item(fields_of(dict(row))) for row in database.execute(f'SELECT * FROM "{quoted}"')]
-            return tables
+            [[page_bytes]] = database.execute("PRAGMA page_size")
+        # Closing has moved the write-ahead log into the file.
+        data = Path(folder, "copy").read_bytes()
+    # The header counts all transactions, and those that change the schema. A few more may only set options.
+    has_had_rows = int.from_bytes(data[24:28]) > int.from_bytes(data[40:44]) + _OPTION_CHANGES
+    if has_had_rows and not any(tables.values()):
+        return {}
+    # A deleted row leaves its pointer in the table's first page, which is blank behind its header until then.
+    return {
+        name: rows
+        for name, rows in tables.items()
+        if rows or not any(data[(roots[name] - 1) * page_bytes + _PAGE_HEADER_BYTES : roots[name] * page_bytes])
+    }
 
 
 def data_files_in(directory: Path) -> dict[str, int]:

@@ -3,16 +3,16 @@
 Two equal runs would agree by accident, as on row numbers or on who gets a limited stock. So the second control has its
 input in reverse and at once. Its consumers are also released one by one, and what changes during a consumer's *stage*
 is its effect. Otherwise the row that an API stores would hide that the consumer behind it stores nothing.
+
+What the user has stated is not learnt. If that covers all that the first control has written, there is no second.
 """
 
-import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.application.effects import both_answers, effects_line
+from fencepost.checkers.kafka.application.effects import both_answers, effects_line, number_line
 from fencepost.harness.application.effects.expected import (
-    EACH,
     Doubt,
     Effect,
     ExpectedEffects,
@@ -22,7 +22,7 @@ from fencepost.harness.application.effects.expected import (
     digest_of,
     values_in,
 )
-from fencepost.harness.application.effects.items import Item
+from fencepost.harness.application.effects.numbers import counts_rows, with_number
 from fencepost.harness.application.effects.places import (
     INTERNAL_TOPIC,
     Demand,
@@ -36,10 +36,13 @@ from fencepost.harness.application.effects.places import (
 from fencepost.harness.application.effects.routing import (
     alternatives_of,
     can_forget,
+    could_filter,
+    dropped_inputs,
     is_decided_by_reader,
     keeps_last_of_each_key,
 )
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
+from fencepost.harness.application.effects.values import with_values
 from fencepost.histories.text.plurals import count
 
 _SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
@@ -58,13 +61,12 @@ class Surroundings(NamedTuple):
 
     stores: its dependencies and the data files, a phrase each.
     opaque: the dependencies that it calls, and that have no dump.
-    error, errors: the last that it has logged, and their number.
+    error: the last that it has logged. It is only shown.
     """
 
     stores: Sequence[str] = ()
     opaque: Sequence[str] = ()
     error: str | None = None
-    errors: int = 0
 
 
 class Control(NamedTuple):
@@ -89,6 +91,38 @@ class Control(NamedTuple):
 def learn(first: Control, second: Control, demands: Demands) -> ExpectedEffects:
     """Return what each further run must show."""
     return _Learner(first, second, demands).expected()
+
+
+def as_stated(first: Control, demands: Demands) -> ExpectedEffects | None:
+    """Return what each further run must show, or None if the user's statements leave something to learn."""
+    traces = first.traces
+    start = Traces(traces.inputs, traces.before, traces.before)
+    stages = [
+        Stage(consumer, start, traces)
+        for consumer in first.consumers
+        if demands.of(consumer.setting) is not Demand.IGNORED
+    ]
+    compares_values = demands.same_values or any(
+        "#" in name and demand is Demand.REQUIRED for name, demand in demands.given
+    )
+    # The file does not say which of several consumers writes a place.
+    if stages and (first.consumers[1:] or compares_values or not _is_stated(stages[0], demands)):
+        return None
+    return learn(first, first._replace(stages=stages), demands)
+
+
+def _is_stated(stage: Stage, demands: Demands) -> bool:
+    """Whether each place that counts, and that a consumer has changed, has a stated number for every input."""
+    counted = [
+        place
+        for place in {*stage.before.dump, *stage.after.dump}
+        if (demands.of(place) is Demand.REQUIRED if stage.consumer.is_declared else demands.counts(place))
+        and _has_changed(stage, place)
+        and (kind_of(place) is not Kind.TOPIC or stage.after.is_written(place))
+    ]
+    return bool(counted) and all(
+        (number := demands.per_input(place)) and number.least and stage.after.at(place) for place in counted
+    )
 
 
 class _Learner:
@@ -159,7 +193,9 @@ class _Learner:
             return
         rule = next((rule for rule in self._rules(effect) if self._fits(rule)), None)
         is_required = self._demands.of(place) is Demand.REQUIRED
-        if (rule is None or rule.only is not None) and self._is_aggregate(place):
+        if self._is_stated_for_all(effect):
+            self._effects.append(self._with_details(effect))
+        elif (rule is None or rule.only is not None) and self._is_aggregate(place):
             self._learn_state(stage, place)
         elif keeps_last_of_each_key(effect, self._first.traces):
             self._learn_last_inputs(stage, effect)
@@ -168,10 +204,26 @@ class _Learner:
                 self._learn_state(stage, place)
             else:
                 self._unsteady[consumer, place] = "keeps only the last inputs, so it cannot show the loss of others"
+        elif is_required and self._demands.per_input(place) is None and self._loses_input(effect):
+            self._effects.append(self._with_details(effect))
         elif rule is not None and (rule.is_for_all or not is_decided_by_reader(effect, self._both)):
             self._effects.append(self._with_details(rule))
+            if is_required and not (rule.is_for_all or self._demands.per_input(place)):
+                self._notes.append(f"{place} gets only some inputs; {number_line(place, '1')} would demand all")
         else:
             self._partial.append(effect)
+
+    def _is_stated_for_all(self, effect: Effect) -> bool:
+        """Whether a stated number demands each input. If dead letters have the others, a rule must say which."""
+        demands, traces = self._demands, self._first.traces
+        stated = demands.per_input(effect.place)
+        dropped = dropped_inputs(effect, traces, lambda place: demands.counts(place) and not demands.is_work(place))
+        return bool(stated and stated.least and (dropped or self._fits(effect)))
+
+    def _loses_input(self, effect: Effect) -> bool:
+        """Whether inputs end nowhere, although others with the same content have their output."""
+        traces = self._first.traces
+        return not could_filter(effect, traces, dropped_inputs(effect, traces, self._demands.counts))
 
     def _learn_last_inputs(self, stage: Stage, effect: Effect) -> None:
         """Learn a place that keeps only the last input of each key.
@@ -283,19 +335,16 @@ class _Learner:
         )
 
     def _with_details(self, effect: Effect) -> Effect:
-        sizes = []
-        values = []
-        for traces in self._both:
-            given = traces.given(effect.consumer.source)
-            reached = {number: items for number, items in effect.reached(traces).items() if number in given}
-            sizes += [(len(items), len(given[number])) for number, items in reached.items()]
-            values.append({number: values_in(items) for number, items in reached.items()})
+        effect = with_number(effect, self._both, self._demands)
+        effect = effect if effect.alternatives else with_values(effect, *self._both)
+        has_copies = any(
+            traces.given(effect.consumer.source).get(number, ())[1:]
+            for traces in self._both
+            for number in effect.reached(traces)
+        )
         return effect._replace(
-            least=min((items for items, _ in sizes), default=1),
-            most=max((math.ceil(items / records) for items, records in sizes), default=1),
-            values={} if effect.alternatives else _agreed_values(*values),
             is_long_lived=any(item.is_long_lived for item in self._first.traces.new.get(effect.place, ())),
-            has_order=not effect.earlier and all(records == 1 for _, records in sizes),
+            has_order=not (effect.earlier or has_copies),
         )
 
     # --- places without tokens ----------------------------------------------------------------------------------------
@@ -309,7 +358,7 @@ class _Learner:
         columns = {column_of(field) for item in (*first, *before) for field in item.fields}
         fields: list[str] = []
         # A row number agrees by itself, and would then keep out every other field.
-        for field in sorted(columns, key=lambda field: (_counts_rows(first, field), field)):
+        for field in sorted(columns, key=lambda field: (counts_rows(first, field), field)):
             is_wanted = self._demands.of(f"{place}#{field}") in (None, Demand.REQUIRED)
             if is_wanted and digest_of(place, first, [*fields, field]) == digest_of(place, second, [*fields, field]):
                 fields.append(field)
@@ -351,7 +400,6 @@ class _Learner:
         around = self._first.services.get(consumer.service, Surroundings())
         if has_work:
             self._ask_about_hidden_calls(around)
-            self._ask_about_failing_store(consumer, places, around)
             return True
         # A framework's own topic, or one for failures, may rightly lead to nothing new.
         is_fed = any(fed.source == consumer.source for fed in self._first.traces.inputs)
@@ -383,19 +431,6 @@ class _Learner:
             parts.append(f"if not, add {effects_line(consumer.setting, Demand.IGNORED)}")
         self._questions.append("; ".join(parts))
 
-    def _ask_about_failing_store(self, consumer: ServiceInput, places: Sequence[str], around: Surroundings) -> None:
-        """Ask whether a file or a topic only reports errors, if each input logs one and no database changes."""
-        work = list(filter(self._demands.is_work, places))
-        may_only_report = all(
-            kind_of(place) in (Kind.FILE, Kind.TOPIC) and self._demands.of(place) is None for place in work
-        )
-        if around.stores and may_only_report and around.errors >= len(self._first.traces.given(consumer.source)) > 0:
-            logged = f", such as: {around.error}" if around.error else ""
-            self._questions.append(
-                f"without faults, {consumer} logs an error for each input{logged}; if {work[0]} is all its work, "
-                f"add {effects_line(work[0], Demand.REQUIRED)}"
-            )
-
     def _ask_about_hidden_calls(self, around: Surroundings) -> None:
         """Ask about each dependency whose data cannot be seen.
 
@@ -418,6 +453,11 @@ class _Learner:
                     f"{name} is required, but shows no steady effect of the input; if the input should get there, "
                     f"correct the service or the feed's sample; if not, write {line}"
                 )
+        self._questions += [
+            f"{place} has no id of each input, so its effects-per-input cannot be checked; remove that line"
+            for place in sorted(checked.difference(*(effect.places for effect in found.effects)))
+            if self._demands.per_input(place)
+        ]
         for place in filter(self._demands.is_work, self._first.traces.places):
             if not self._second.traces.at(place):
                 self._questions.append(
@@ -451,20 +491,3 @@ def _change_in(stage: Stage, place: str, inputs: set[int]) -> Effect | None:
     pairs = {field: old_values.get(field, {""}) for field in new_values}
     untouched = {field: min(old) for field, old in pairs.items() if len(old) == 1 and old.isdisjoint(new_values[field])}
     return Effect(stage.consumer, place, [None], 0, untouched) if updated else None
-
-
-def _agreed_values(
-    first: Mapping[int, Mapping[str, set[str]]], second: Mapping[int, Mapping[str, set[str]]]
-) -> dict[str, dict[str, list[str]]]:
-    agreed = {}
-    common = sorted(first.keys() & second.keys())
-    for field in sorted({field for number in common for field in first[number]}):
-        if all(first[number].get(field) == second[number].get(field) for number in common):
-            by_input = {str(number): sorted(first[number].get(field, ())) for number in common}
-            usual = by_input[str(common[0])]
-            agreed[field] = {EACH: usual} if all(values == usual for values in by_input.values()) else by_input
-    return agreed
-
-
-def _counts_rows(items: Sequence[Item], field: str) -> bool:
-    return {item.fields.get(field) for item in items} == {str(number + 1) for number in range(len(items))}

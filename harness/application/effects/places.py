@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from fnmatch import fnmatchcase
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from fencepost.histories.errors import InputError
 
@@ -20,6 +20,7 @@ _FOR_UNFINISHED_WORK = re.compile(
 )
 _VARIABLE = re.compile(rf"{UUID}|[\w.+-]+@[\w.-]+|[A-Za-z]*\d[A-Za-z\d]*|\b[a-f]{{8,}}\b")
 _LONGEST_NAME = 200
+_Stated = TypeVar("_Stated")
 _DATABASE = re.compile(r"(?<=^table:)[^#]*/|(?<=^redis:|^cache:)(?:[^/]+/)?\d+/")
 
 
@@ -90,21 +91,37 @@ def matches(place: str, name: str) -> bool:
     return fnmatchcase(place, pattern) or fnmatchcase(without_database(place), pattern)
 
 
+class PerInput(NamedTuple):
+    """How many records, rows or lines one input leaves in a place: a value of the table `effects-per-input`."""
+
+    least: int
+    most: int
+
+    def __str__(self) -> str:
+        return str(self.most) if self.least == self.most else f"{self.least}-{self.most}"
+
+
 class Demands(NamedTuple):
-    """The table `effects`.
+    """The tables `effects` and `effects-per-input`.
 
     given: by place, or by `PLACE#FIELD`. In a name, `**` stands for any text.
     same_values: `expect` demands the values of a run without faults in all topics.
+    numbers: by place, the stated number of effects per input.
     """
 
     given: tuple[tuple[str, Demand], ...] = ()
     same_values: bool = False
+    numbers: tuple[tuple[str, PerInput], ...] = ()
+
+    def per_input(self, place: str) -> PerInput | None:
+        """Return the number of effects per input that the user has stated for a place, if any."""
+        return _stated_for(place, self.numbers)
 
     def of(self, place: str) -> Demand | None:
         """Return what the user has said about a place or a field. Its exact name wins over wildcards."""
-        matching = (demand for name, demand in self.given if ("#" in name) == ("#" in place) and matches(place, name))
-        exact = dict(self.given)
-        return exact.get(place) or exact.get(without_database(place)) or next(matching, None)
+        if place.startswith(Kind.CONSUMER.place("")) and "/" in place:  # without a service, a name means any
+            return _stated_for(place, self.given) or self.of(Kind.CONSUMER.place(place.rpartition("/")[2]))
+        return _stated_for(place, self.given)
 
     def counts(self, place: str) -> bool:
         """Return whether a difference in this place matters for the verdict."""
@@ -124,13 +141,19 @@ class Demands(NamedTuple):
         return [name for name, demand in self.given if demand is Demand.REQUIRED and "#" not in name]
 
 
+def _stated_for(place: str, table: tuple[tuple[str, _Stated], ...]) -> _Stated | None:
+    matching = (value for name, value in table if ("#" in name) == ("#" in place) and matches(place, name))
+    exact = dict(table)
+    return exact.get(place) or exact.get(without_database(place)) or next(matching, None)
+
+
 def is_place(text: str) -> bool:
     return text.partition(":")[0] in list(Kind) and bool(name_of(text))
 
 
 def read_demands(given: Iterable[str] | Mapping[str, str]) -> dict[str, Demand]:
     """Read texts such as `table:audit=optional`, or such a mapping. Raises InputError."""
-    pairs = given.items() if isinstance(given, Mapping) else [text.rpartition("=")[::2] for text in given]
+    pairs = _pairs(given)
     for place, demand in pairs:
         if not is_place(place):
             raise InputError(
@@ -139,3 +162,22 @@ def read_demands(given: Iterable[str] | Mapping[str, str]) -> dict[str, Demand]:
         if demand not in list(Demand):
             raise InputError(f"effects {place!r:.60}: it must be one of {', '.join(Demand)}")
     return {place: Demand(demand) for place, demand in pairs}
+
+
+def read_numbers(given: Iterable[str] | Mapping[str, str]) -> dict[str, PerInput]:
+    """Read texts such as `table:lines=2` and `topic:alerts=0-1`, or such a mapping. Raises InputError."""
+    numbers = {}
+    for place, text in _pairs(given):
+        where = f"effects-per-input {place or text!r:.60}"
+        if not is_place(place) or "#" in place or kind_of(place) is Kind.CONSUMER:
+            raise InputError(f"{where}: name a place as a result does, as in table:shipments=1")
+        match = re.fullmatch(r"([0-9]{1,6})(?:\.0+|\s*-\s*([0-9]{1,6}))?", text.strip())
+        number = match and PerInput(int(match[1]), int(match[2] or match[1]))
+        if not number or number.most < max(1, number.least):
+            raise InputError(f'{where}: it must be a number above 0, or a range such as "0-1"')
+        numbers[place] = number
+    return numbers
+
+
+def _pairs(given: Iterable[str] | Mapping[str, str]) -> list[tuple[str, str]]:
+    return list(given.items()) if isinstance(given, Mapping) else [text.rpartition("=")[::2] for text in given]

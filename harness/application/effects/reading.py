@@ -18,6 +18,8 @@ LONG_LIVED_KEY = "(long-lived)"
 #: With a tab and a name, they begin the rows of a database, and say that a table exists.
 DATABASE = "(database)"
 TABLE = "(table)"
+#: In place of `TABLE` for one that has had rows. Without any it is left out, so an empty table was never written.
+WRITTEN_TABLE = "(written table)"
 _DATABASE = re.compile(rf"(?:{re.escape(DATABASE)}\t|\\connect |USE `)(.{{1,200}}?)(?:`;)?")
 _ROW = re.compile(r"([^\t]{1,200})\t(\{.*)")
 _INSERT = re.compile(r"INSERT INTO ([^\s(]{1,200})(.*)")
@@ -87,6 +89,8 @@ def read_dump(text: str, dependency: str) -> Dump:
         elif line.startswith(f"{TABLE}\t"):
             declared.add(table := line.partition("\t")[2])
             rows_of(table)
+        elif line.startswith(f"{WRITTEN_TABLE}\t"):
+            declared.add(line.partition("\t")[2])
         elif match := _COPY.fullmatch(line):
             copied = rows_of(match[1])
             is_sql = True

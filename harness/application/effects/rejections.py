@@ -11,7 +11,7 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.effects import effects_line
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, digest_of
 from fencepost.harness.application.effects.items import Item, has_garbage, without_tokens
-from fencepost.harness.application.effects.learning import Control, Stage, Surroundings
+from fencepost.harness.application.effects.learning import Control, Stage
 from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_failures, kind_of
 from fencepost.harness.application.effects.traces import Traces
 
@@ -21,7 +21,7 @@ class Probed(NamedTuple):
 
     stages: the places before and after each probe.
     tokens: those in the probes' keys and headers.
-    parsing: the services that have decoded a probe, logged an error or exited.
+    parsing: the services that have decoded a probe, or have exited with an error.
     topics: those that the user has named.
     """
 
@@ -88,15 +88,14 @@ def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: T
 def _sign_of_parsing(
     consumer: ServiceInput, first: Control, probed: Probed, fates: Sequence[dict[str, list[Item]]]
 ) -> str:
-    around = first.services.get(consumer.service, Surroundings())
-    if around.errors:
-        return f"it logged: {around.error}" if around.error else "it logs errors"
     # Two probes differ only in their values, so only a parser can give them different places or reasons.
     if consumer.service in probed.parsing or len({tuple(fate) for fate in fates}) > 1 or _have_different_reasons(fates):
         return "it parses its input"
     dump = first.traces.dump
     outputs = [*(place for place in dump if kind_of(place) is Kind.TABLE), *map(Kind.TOPIC.place, probed.topics)]
-    return next((f"{place} stays empty" for place in outputs if not (dump.get(place) or is_for_failures(place))), "")
+    # A dump leaves out an empty table that has had rows, such as an outbox.
+    unused = (place for place in outputs if not (dump.get(place) or place in first.passed or is_for_failures(place)))
+    return next((f"{place} was never written" for place in unused), "")
 
 
 def _have_different_reasons(fates: Sequence[dict[str, list[Item]]]) -> bool:

@@ -1,6 +1,6 @@
 """Finds out why a place has only some inputs in the runs without faults."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from fencepost.harness.application.effects.expected import Effect
 from fencepost.harness.application.effects.places import Kind, kind_of
@@ -69,3 +69,19 @@ def keeps_last_of_each_key(effect: Effect, traces: Traces) -> bool:
             return False
         has_replaced |= given[numbers[0]][0].batch != last_batch
     return can_forget(effect.place) and has_replaced and len(reached) == len(keys)
+
+
+def dropped_inputs(effect: Effect, traces: Traces, is_other_end: Callable[[str], bool]) -> set[int]:
+    """Return the inputs that reach neither an effect's place, nor another end that takes only some inputs."""
+    given = traces.given(effect.consumer.source).keys()
+    ends = [traces.at(place) for place in traces.places if place != effect.place and is_other_end(place)]
+    return set(given).difference(effect.reached(traces), *(end for end in ends if not given <= end.keys()))
+
+
+def could_filter(effect: Effect, traces: Traces, dropped: set[int]) -> bool:
+    """Return whether each dropped input differs from all that have reached a place, apart from its id."""
+    contents = {
+        number: str((record.context, record.fields)).replace(str(number), "")
+        for number, (record, *_) in traces.given(effect.consumer.source).items()
+    }
+    return {contents[number] for number in dropped}.isdisjoint(map(contents.get, effect.reached(traces)))

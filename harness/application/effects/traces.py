@@ -102,6 +102,10 @@ class Traces:
             if self.owners(own[-1]) and len(set(map(self.partition_of, own)) - {""}) < 2
         ]
 
+    def is_written(self, place: str) -> bool:
+        """Return whether the application, and not only a feed, has added an item to a place."""
+        return any(kind_of(place) is not Kind.TOPIC or item.writer is not None for item in self.new.get(place, ()))
+
     def strays(self, place: str) -> list[Item]:
         """Return the new items of a place that belong to no input."""
         return [item for item in self.new.get(place, ()) if not self.owners(item)]

@@ -142,6 +142,7 @@ class Command(NamedTuple):
     grace_us: the time between SIGTERM and SIGKILL.
     backoff_us: the longest delay of a restart. The first has a fifth of it.
     must_stay_up: an exit with code 0 is a failure too.
+    exits_when_idle: after an exit with code 0 it is always started again, which `restarts` does not count.
     hosts: each address that is fixed in the program, with the placeholder of the one that it is to reach.
     settings: the files that are written before each start.
     connections: refuses its connections to servers outside the run. Only `--init` sets it.
@@ -164,6 +165,7 @@ class Command(NamedTuple):
     hosts: Sequence[tuple[str, str]] = ()
     settings: Sequence[SettingsFile] = ()
     connections: ConnectionGuard | None = None
+    exits_when_idle: bool = False
 
     @property
     def takes_port(self) -> bool:

@@ -33,6 +33,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
 _BACKOFF_STEPS = 5
+_IDLE_PAUSE_US = 1_000_000
 HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
 
 
@@ -322,6 +323,10 @@ class Supervisor(ABC):
             return
         if self._command.on_exit is not None:
             self._command.on_exit(instance.number, code)
+        if code == 0 and self._command.exits_when_idle:
+            self._note_exit(instance, code)
+            instance.due_us = self._server.execution.cluster.now_us + _IDLE_PAUSE_US
+            return
         has_failed = code != 0 or self._command.must_stay_up
         if has_failed:
             instance.failures += 1

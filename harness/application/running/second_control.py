@@ -2,7 +2,10 @@
 
 A second run, with the input reversed, shows which topics, tables and files each consumer writes. If one of them has no
 trace of single inputs, as a total has not, a third run with less input shows whether it depends on the input at all. A
-further short run with malformed records shows whether the usual input was merely rejected.
+further short run with malformed records shows whether the usual input was merely rejected. If several instances
+leave several items for an input, a run with one instance shows whether those are duplicates.
+
+None of these runs is made for what the user has stated.
 """
 
 from collections.abc import Sequence
@@ -14,7 +17,8 @@ from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.items import text_of, tokens_in
-from fencepost.harness.application.effects.learning import Control, learn
+from fencepost.harness.application.effects.learning import Control, as_stated, learn
+from fencepost.harness.application.effects.numbers import may_depend_on_instances, with_one_instance
 from fencepost.harness.application.effects.rejections import Probed, unproven, with_rejections
 from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
 from fencepost.harness.application.processes.probe.call_sites import PARSE
@@ -36,6 +40,9 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
     consumers = first.consumers
     if not consumers:
         return ExpectedEffects()
+    demands = plan.deployment.expected.effects
+    if (stated := as_stated(first, demands)) is not None:
+        return stated
     if consumers[1:] and result.report["application"]["real_kafka"]:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
     run_record = _perform(plan, run, first, consumers, watch).record
@@ -46,8 +53,8 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
     if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
         question = _unfinished(run_record, "a second run without faults, with its input reversed and at once")
         return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
-    demands = plan.deployment.expected.effects
     expected = learn(first, run_record.observed.control, demands)
+    expected = _with_one_instance(plan, run, first, expected, watch)
     expected = _with_probes(plan, run, result.record, expected, watch)
     if not relied_on(expected, demands):
         return expected
@@ -56,6 +63,22 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
         question = _unfinished(run_record, "a third run without faults, with half of the input")
         return expected._replace(questions=[*expected.questions, question])
     return with_sensitivity(expected, run_record.observed.control.traces, demands)
+
+
+def _with_one_instance(
+    plan: Plan, run: Run, first: Control, expected: ExpectedEffects, watch: ProgressListener
+) -> ExpectedEffects:
+    """Learn the numbers of effects per input again, if several instances may have raised them."""
+    deployment, demands = plan.deployment, plan.deployment.expected.effects
+    single = replace(deployment, services=tuple(replace(service, instances=1) for service in deployment.services))
+    has_replicas = any(service.instances > 1 for service in deployment.services)
+    if not (has_replicas and any(may_depend_on_instances(effect, demands) for effect in expected.effects)):
+        return expected
+    run_record = _perform(replace(plan, deployment=single), run, first, (), watch).record
+    if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
+        question = _unfinished(run_record, "a further run, with one instance", "state effects-per-input")
+        return expected._replace(questions=[*expected.questions, question])
+    return with_one_instance(expected, run_record.observed.control.traces, demands)
 
 
 def _with_probes(
@@ -88,7 +111,7 @@ def _with_probes(
     parsing = {
         record.service
         for record in run_record.processes.supervisors
-        if record.exits or record.logged or any(site.act == PARSE for site in record.call_sites)
+        if set(record.exits) - set(record.clean_exits) or any(site.act == PARSE for site in record.call_sites)
     }
     parts = [
         part for probe in probes for _, record in probe.records for part in (record.key, *dict(record.headers).values())
@@ -108,9 +131,9 @@ def _half_us(run_record: RunRecord) -> int:
     return round(max(feed.due(written_us) / feed.per_second for feed in run_record.setup.feeds) * 1_000_000 / 2)
 
 
-def _unfinished(run_record: RunRecord, which: str) -> str:
+def _unfinished(run_record: RunRecord, which: str, otherwise: str = "declare a pipeline") -> str:
     why = next((gap.message for gap in run_record.gaps), "it stalled")
-    return f"{which}, did not finish: {why}; correct that, or declare a pipeline"
+    return f"{which}, did not finish: {why}; correct that, or {otherwise}"
 
 
 def _perform(

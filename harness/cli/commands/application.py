@@ -223,6 +223,12 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     multiple=True,
 )
 @Option(
+    "--effects-per-input",
+    Text("PLACE=N"),
+    "Require N rows or records there for each input, as in table:shipments=1. A filter has 0-1.",
+    multiple=True,
+)
+@Option(
     "--output-ids",
     Text("COMMAND"),
     "For output outside Kafka (--pipeline INPUT:): a command that prints the ids which were processed, one a line.",

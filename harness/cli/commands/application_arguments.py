@@ -29,7 +29,7 @@ _AS_GIVEN = (
     *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id", "tls", "client_certs", "users"),
     *("key", "schema_registry", "instances", "setup", "restarts", "until_caught_up", "feeds", "dead_letters"),
-    *("schema_registry_port", "init", "effects", "oauth"),
+    *("schema_registry_port", "init", "effects", "effects_per_input", "oauth"),
 )
 _TIMES = ("recover_within", "timeout", "duration", "grace_period", "token_lifetime")
 

@@ -81,7 +81,7 @@ def show_discovery(
                 **summary,
                 "failures": discovery.failures,
                 "output": discovery.output,
-                "questions": _questions_in(path) if path else [],
+                "questions": [*(_questions_in(path) if path else ()), *discovery.questions],
                 "refused": _refused(discovery),
                 "ports": sorted(port for ports in discovery.listening.values() for port in ports),
                 "recorded": list(recorded_files.values()),
@@ -97,6 +97,7 @@ def show_discovery(
         if path is not None:
             for label, names in summary.items():
                 screen.listed(label, [", ".join(names) or "none"])
+            screen.listed("question", discovery.questions)
             if options.update or not additions:
                 _add_remaining_work(screen, path, discovery, options)
         screen.show()

@@ -70,6 +70,7 @@ class ExecOptions(ApplicationOptions):
     setup: str | None = None
     expect: str
     effects: tuple[str, ...]
+    effects_per_input: tuple[str, ...]
     output_ids: str | None = None
     input_ids: str | None = None
     verify: str | None = None

@@ -11,7 +11,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.application.dependencies.own_server import free_port
-from fencepost.harness.application.discovery import wiring
+from fencepost.harness.application.discovery import project_file, wiring
 from fencepost.harness.application.discovery.candidates import candidates_in
 from fencepost.harness.application.discovery.updating import SIGNATURE, update
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
@@ -119,6 +119,7 @@ WATCHED = (
 def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Iterator[Command]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(project_file, "can_redirect", lambda: True)
     yield in_process(monkeypatch, capfd)
     close_fork_servers()
 
@@ -156,11 +157,12 @@ def test_a_project_is_read_without_its_secrets_and_without_starting_it(fencepost
         "command": "python ./main.py",
         "directory": "src",
         "restarts": 4,
+        "hosts": {"cache:6379": "{cache}"},
         "env-file": [".env"],
         "variables-file": [".env"],
         "dead-letters": ["failed"],
     }
-    assert mailer["hosts"] == {"cache:6379": "{cache}", "broker:29092": "{kafka}"}
+    assert mailer["hosts"] == {"cache:6379": "{cache}", "broker:29092": "{kafka}", "postgres:5432": "{postgres}"}
     assert audit["command"].startswith("??? ")
     code, _, err = fencepost("exec")
     assert (code, "service.audit.command" in err) == (254, True)
@@ -178,7 +180,11 @@ def test_a_program_beside_its_servers_gets_their_published_ports(
       cache: {image: redis, ports: [6379]}""")
     assert "Which command starts app?" in fencepost("exec", "--init", "--url", "/orders")[1]
     written = tomllib.loads(Path("fencepost.toml").read_text())
-    assert written["service"]["app"]["hosts"] == {"localhost:5433": "{db}", "localhost:29092": "{kafka}"}
+    assert written["service"]["app"]["hosts"] == {
+        "localhost:5433": "{db}",
+        "localhost:29092": "{kafka}",
+        "db:5432": "{db}",
+    }
     assert written["feed"]["app-requests"]["url"] == "http://127.0.0.1:{port}/orders"
     [database] = written["dependency"].values()
     assert (written.get("port"), database.get("proxy-port")) == ((29092, 5433) if is_go else (None, None))
@@ -326,9 +332,10 @@ def test_the_stages_of_one_service_are_told_apart(fencepost: Command, works: boo
     given = (*WATCHED[:2], *WATCHED[3:]) if works else ("--url", url, *WATCHED)
     code, out, _ = fencepost("exec", "--init", "--json", "--skip-waits", *given, str(port))
     written = tomllib.loads(Path("fencepost.toml").read_text())
-    assert (code, json.loads(out)["pipelines"]) == ((0, [":in", ":log", "in:out"]) if works else (2, [":in", ":log"]))
+    assert (code, json.loads(out)["pipelines"]) == ((0, [":in", ":log", "in:out"]) if works else (0, [":in", ":log"]))
     assert written["service"]["g"]["hosts"] == {f"localhost:{port}": "{port}"}
     assert written["feed"]["requests"].get("method") == ("PUT" if works else None)
+    assert any("No output" in question for question in json.loads(out)["questions"]) != works
     if works:
         assert fencepost("exec", "--duration", "1s")[0] == 0
 
@@ -429,3 +436,16 @@ def test_a_failed_start_is_the_first_reason_of_a_first_run(fencepost: Command) -
         "exec", "--virtual-time", "--topic=in", "--topic=out", "--pipeline=in:out", *WATCHED[:2], *WATCHED[3:]
     )[1]
     assert out.index("exited with code 3") < out.index("so the pipeline was not tested")
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not (shutil.which("redis-server") and can_redirect()), reason="it needs Redis and hosts")
+def test_a_command_gets_the_compose_names_of_the_databases_that_it_uses(fencepost: Command) -> None:
+    pytest.importorskip("aiokafka")
+    store = 'os.system(f"redis-cli -h store.invalid SET order:{number} 1 >/dev/null 2>&1") #'
+    Path("service.py").write_text(SERVICE.replace("await producer.send_and_wait", store))
+    Path("compose.yaml").write_text("services: {store.invalid: {image: redis}, unused: {image: redis}}")
+    assert fencepost("exec", "--init", "--skip-waits", *WATCHED)[0] == 0
+    written = tomllib.loads(Path("fencepost.toml").read_text())
+    assert list(written["dependency"]) == ["store_invalid"]
+    assert written["service"]["g"]["hosts"] == {"store.invalid:6379": "{store_invalid}"}

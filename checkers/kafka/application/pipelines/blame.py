@@ -39,7 +39,7 @@ _RETRIED = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "UNKNOWN_TOPIC_OR_P
 
 def _if_not_one_to_one(reader: ApplicationReader) -> str:
     if reader.has_tokens_as_ids:
-        return f"If it is meant to filter or to fan out, declare its {flags.PIPELINE} with {flags.expect('baseline')}"
+        return 'If it is meant to filter or to fan out, state its effects-per-input, such as "0-1" or 2'
     is_one_to_one = reader.app_header.expect == "each"
     return f"If it is meant to filter or to fan out, use {flags.expect('baseline')}" if is_one_to_one else ""
 

@@ -170,23 +170,22 @@ def test_a_binary_value_of_redis_is_searched() -> None:
 
 
 @pytest.mark.parametrize(
-    ("probes", "more", "errors", "is_rejected"),
+    ("probes", "more", "is_rejected"),
     [
-        ([[b"{}"], [GARBAGE]], {}, 0, False),
-        ([[b"{}"], [GARBAGE]], {}, 1, True),
-        ([[b"{}"], [GARBAGE]], {"table:b": []}, 0, True),
-        ([[b"{}"], [GARBAGE]], {"table:b": IDS}, 1, False),
-        ([[b"{}"], []], {}, 0, True),
-        ([["no customer"], ["not JSON"]], {}, 0, True),
-        ([[], []], {}, 1, False),
+        ([[b"{}"], [GARBAGE]], {}, False),
+        ([[b"{}"], [GARBAGE]], {"table:b": []}, True),
+        ([[b"{}"], [GARBAGE]], {"table:b": IDS}, False),
+        ([[b"{}"], []], {}, True),
+        ([["no customer"], ["not JSON"]], {}, True),
+        ([[], []], {}, False),
     ],
 )
 def test_input_is_rejected_if_it_goes_only_where_a_parser_puts_bad_records(
-    probes: list[list[object]], more: Places, errors: int, is_rejected: bool
+    probes: list[list[object]], more: Places, is_rejected: bool
 ) -> None:
     usual = {"table:a": IDS} | more
     expected = learnt(usual, usual)
-    first = Control(traces_of(usual), expected.consumers, {"": Surroundings(errors=errors)})
+    first = Control(traces_of(usual), expected.consumers, {"": Surroundings(error="ERROR retrying")})
     stages = [Stage(expected.consumers[0], traces_of({}), traces_of({"table:a": rows})) for rows in probes]
     expected = with_rejections(expected, expected.consumers, first, Probed(stages, frozenset(), (), ()), Demands())
     assert bool(expected.questions) == is_rejected

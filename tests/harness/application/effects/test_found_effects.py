@@ -3,6 +3,7 @@
 import json
 import shutil
 import sys
+import tomllib
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -110,7 +111,7 @@ def test_a_lost_effect_is_found_without_a_line_that_hides_it(fencepost: Command,
             "it logged: ERROR no column",
         ),
         soak("late", "sql('SELECT 1')", 'effects."consumer:orders" = "ignored"', "valid", ""),
-        soak("late", "sql('SELECT 1'); append('seen.txt', id); print('ERROR')", "", "unknown", "an error for each"),
+        soak("late", "sql('SELECT 1'); append('seen.txt', id); print('ERROR')", "", "valid", ""),
         soak("early", "append('event_log.csv', id)", "", "unknown", '"log:event_log.csv" = "required"'),
         soak("early", "append('orders.log', id)", 'effects."log:orders.log" = "required"', "invalid", "skipped"),
         soak("late", "open('own.db', 'w')", "", "unknown", "outside FENCEPOST_RUN_DIR"),
@@ -256,7 +257,18 @@ sys.writer.produce('orders', body); sys.writer.flush()"""
     assert result["verdict"] == verdict, reasons(result)
 
 
-@pytest.mark.parametrize("line", ['effects.totals = "optional"', 'effects."table:totals" = "maybe"', "effects = 3"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        'effects.totals = "optional"',
+        'effects."table:totals" = "maybe"',
+        "effects = 3",
+        'effects-per-input."table:t" = 0',
+        'effects-per-input."table:t" = "2-1"',
+        "effects-per-input.t = 1",
+        'effects-per-input."topic:out" = 2\npipeline = "orders:out"',
+    ],
+)
 def test_a_wrong_line_about_effects_is_refused(fencepost: Command, line: str) -> None:
     Path("fencepost.toml").write_text(f"{line}\n{FEED}{command()}")
     code, _, err = fencepost("exec")
@@ -318,3 +330,137 @@ def test_two_services_in_one_group_are_a_question_with_that_cause(fencepost: Com
     Path("fencepost.toml").write_text(SMALL.replace('"orders"', '"orders:2", "mail"') + FEED + services)
     result = json.loads(fencepost("exec", "--json", "--virtual-time")[1])
     assert (result["verdict"], "members of group orders" in reasons(result)) == ("unknown", True), reasons(result)
+
+
+SEND = "send('out', f'for {id}')"
+STATED = 'effects-per-input."topic:out" = '
+
+
+def without_faults(fencepost: Command, keys: str, *options: str) -> dict[str, Any]:
+    Path("fencepost.toml").write_text(SMALL + FEED + keys)
+    return json.loads(fencepost("exec", "--json", "--virtual-time", *options)[1])
+
+
+@pytest.mark.parametrize("keys", [soak('pipeline = "orders:out"'), 'effects."topic:out" = "required"', STATED + "1"])
+@pytest.mark.parametrize(
+    ("work", "rules"),
+    [soak(SEND, []), (f"{SEND}; {SEND}", ["NoRepeatedInput"]), (f"id % 7 and {SEND}", ["NoSkippedInput"])],
+)
+def test_a_pipeline_and_a_required_place_give_the_same_verdict(
+    fencepost: Command, keys: str, work: str, rules: list[str]
+) -> None:
+    result = without_faults(fencepost, f"{keys}\n{command('late', work)}")
+    assert result["verdict"] == ("invalid" if rules else "valid"), reasons(result)
+    assert [violation["rule"] for violation in result["violations"]] == rules
+
+
+@pytest.mark.parametrize(
+    ("work", "keys", "verdict", "words"),
+    [
+        (f"{SEND}; {SEND}", "", "unknown", "identical copies"),
+        soak(f"{AUDIT}; {AUDIT}", "", "unknown", "identical copies"),
+        soak(f"{SEND}; {SEND}", STATED + "2", "valid", ""),
+        soak(f"{SEND}; {SEND}", 'allow = "duplicates"', "valid", ""),
+        soak(f"{SEND}; send('out', id)", "", "valid", ""),
+        soak(f"id % 7 and {SEND}", STATED + '"0-1"', "valid", ""),
+        (SEND, STATED + "2", "invalid", "fewer items than stated"),
+        soak(SUM, 'effects-per-input."table:once" = 1', "unknown", "cannot be checked"),
+    ],
+)
+def test_the_number_of_effects_per_input(fencepost: Command, work: str, keys: str, verdict: str, words: str) -> None:
+    result = without_faults(fencepost, f"{keys}\n{command('late', work)}")
+    assert (result["verdict"], words in reasons(result)) == (verdict, True), reasons(result)
+
+
+def leave_the_group() -> None:
+    source = Path("service.py").read_text().replace('"group_id": topic', '"group_id": None')
+    Path("service.py").write_text(source.replace("await consumer.commit()", "pass"))
+
+
+def test_effects_that_a_second_instance_adds_are_a_question(fencepost: Command) -> None:
+    leave_the_group()
+    work = "send('out', [id, os.environ['FENCEPOST_INSTANCE']])"
+    result = without_faults(fencepost, command("late", work), "--instances=2")
+    assert (result["verdict"], "than with one instance" in reasons(result)) == ("unknown", True), reasons(result)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("work", "instances", "verdict", "states"),
+    [(ROW, 1, "valid", ["passed"]), (AUDIT, 1, "valid", ["noted"]), (AUDIT, 2, "invalid", [])],
+)
+def test_two_replicas_fail_a_sweep_only_if_they_are_stated(
+    fencepost: Command, work: str, instances: int, verdict: str, states: list[str]
+) -> None:
+    leave_the_group()
+    keys = f'instances = {instances}\neffects-per-input."table:**" = 1\n{command("late", work)}'
+    result = without_faults(fencepost, keys, "--jobs=1", "--case=replicas", "--case=no-key")
+    assert result["verdict"] == verdict
+    assert [case["state"] for case in result.get("cases", ()) if case["row"] == "replicas"] == states
+
+
+def test_a_stated_effect_is_not_learnt_again_and_its_values_are_compared(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(second_control, "_perform")
+    adds_up = "sql('INSERT INTO once VALUES (?, 5) ON CONFLICT DO UPDATE SET value = value + 5', id)"
+    result = result_of(
+        fencepost, f'effects-per-input."table:once" = 1\n{FEED}{command("late", adds_up)}', "crash-before-commit"
+    )
+    assert (result["verdict"], "#value has another value" in reasons(result)) == ("unknown", True), reasons(result)
+
+
+def initialised(fencepost: Command, *words: str) -> tuple[int, str, str]:
+    """Return the exit code and the output of `--init`, and its file."""
+    options = "--virtual-time", "--brokers=1", "--controllers=1", '--sample={"id": "A-1", "cents": 5}'
+    code, out, _ = fencepost("exec", "--init", *options, "--", "python", "service.py", *words)
+    return code, out, Path("fencepost.toml").read_text()
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "line"),
+    [
+        ((f"print('ERROR'); {ROW}",), 0, 'effects-per-input."table:once" = 1'),
+        soak((f"int(id[-1]) % 2 and {SEND}",), 0, STATED + '"0-1"'),
+        soak((f"{SEND}; {SEND}",), 2, f"# {STATED}1"),
+        soak(("print('ERROR')",), 0, '# effects."consumer:orders" = "ignored"'),
+        soak((f"{AUDIT}; {REJECT}", "orders", REJECT), 0, '# effects."table:once" = "required"  # or "optional"'),
+    ],
+)
+def test_init_states_only_the_effects_that_it_is_sure_of(
+    fencepost: Command, words: tuple[str, ...], code: int, line: str
+) -> None:
+    exit_code, out, text = initialised(fencepost, "late", *words)
+    assert (exit_code, line in text.splitlines()) == (code, True), out + text
+    assert fencepost("exec", "--duration=2s")[0] == (1 if code else 0)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("work", "code", "words"), [(ROW, 0, "several replicas"), ("pass", 2, "within 30 s")])
+def test_init_asks_about_a_consumer_without_a_group(fencepost: Command, work: str, code: int, words: str) -> None:
+    leave_the_group()
+    exit_code, out, _ = initialised(fencepost, "late", work)
+    assert (exit_code, words in out) == (code, True), out
+
+
+@pytest.mark.soak
+def test_init_restarts_a_consumer_that_exits_when_idle(fencepost: Command) -> None:
+    source = (
+        Path("service.py")
+        .read_text()
+        .replace("timeout_ms=500, max_records=3)", "timeout_ms=2000)\n            if not batches: return")
+    )
+    Path("service.py").write_text(source)
+    code, out, text = initialised(fencepost, "late", ROW)
+    assert (code, tomllib.loads(text)["service"]["orders"]["exits-when-idle"]) == (0, True), out
+    assert fencepost("exec", "--schedule=crash-before-commit")[0] == 0
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("at_last", "code"), [("raise SystemExit(1)", 0), ("pass", 1)])
+def test_refused_calls_outlast_the_retries_of_a_driver(fencepost: Command, at_last: str, code: int) -> None:
+    work = f"for _ in range(4):\n  try: {CALL}; break\n  except OSError: pass\nelse: {at_last}"
+    dependency = '[dependency.mail]\ncommand = "python server.py {port} 204 pass"\nvariable = "MAIL"\n'
+    Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
+    exit_code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case", "refused")
+    assert (exit_code, "NoSkippedInput" in out) == (code, bool(code)), out

@@ -3,8 +3,10 @@
 import base64
 import gzip
 import json
+import sqlite3
 import uuid
 from collections.abc import Iterable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -106,7 +108,7 @@ def test_what_a_missing_effect_means(places: list[str], severity: str) -> None:
     ("usual", "run", "words"),
     [
         ([{"id": n, "sum": 1} for n in IDS], [{"id": n, "sum": 1 + n % 2} for n in IDS], "#sum has another value"),
-        (IDS * 2, IDS + IDS[1:], "fewer items"),
+        ([*IDS, *(f"{n} b" for n in IDS)], [*IDS, *(f"{n} b" for n in IDS[1:])], "fewer items"),
         (IDS[::2], IDS, "does not get without faults"),
     ],
 )
@@ -182,3 +184,16 @@ def test_a_state_must_differ_after_less_input(inputs: int, total: int, questions
     control = Control(after(8, 8), [CONSUMER], stages=[Stage(CONSUMER, after(0, 0), after(8, 8))])
     expected = learn(control, control, Demands())
     assert len(with_sensitivity(expected, after(inputs, total), Demands()).questions) == questions
+
+
+@pytest.mark.parametrize("journal", ["DELETE", "WAL"])
+@pytest.mark.parametrize("secure_delete", ["ON", "OFF"])
+def test_an_sqlite_table_is_empty_only_if_it_was_never_written(
+    tmp_path: Path, journal: str, secure_delete: str
+) -> None:
+    with closing(sqlite3.connect(tmp_path / "shop.db")) as database:
+        database.executescript(f"""PRAGMA journal_mode = {journal}; PRAGMA secure_delete = {secure_delete};
+            CREATE TABLE unused (n); CREATE TABLE outbox (n); CREATE TABLE orders AS SELECT 1;
+            INSERT INTO outbox VALUES (1); DELETE FROM outbox WHERE n = 1""")
+        places = files.RunFiles(tmp_path, Demands()).places
+    assert sorted(names_of(places, {}, Demands()).values()) == ["table:orders", "table:unused"]
