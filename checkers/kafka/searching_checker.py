@@ -13,6 +13,8 @@ from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.header import Header
 
+#: The process of the operations that mark when a record was committed.
+LOG_PROCESS = "log"
 #: The limit of one key's search. A key that exceeds it makes the verdict UNKNOWN.
 _MAX_CONFIGURATIONS = 5_000_000
 
@@ -43,10 +45,12 @@ class SearchingChecker(BaseChecker):
         """Return why the operations are not linearizable, or None. A search that does not end leaves a gap."""
         if operations and self.is_new(Count.LINEARIZED_KEYS, key):
             self.claim_of(rule).count(Count.LINEARIZED_KEYS)
-            self.claim_of(rule).count(Count.LINEARIZED_OPERATIONS, len(operations))
+            # The attempts of a request count once, and the marks of commits not at all.
+            requests = {(one.process, one.call) for one in operations if one.process != LOG_PROCESS}
+            self.claim_of(rule).count(Count.LINEARIZED_OPERATIONS, len(requests))
         analysis = linearizable(operations, model, budget=WorkBudget(_MAX_CONFIGURATIONS))
         for _, counterexample in analysis.counterexamples:
-            return FailedSearch(key, operations, model, counterexample)
+            return FailedSearch(key, sorted(operations, key=lambda operation: operation.call), model, counterexample)
         if not analysis:
             self.gap(f"the search for a linearization of {key} reached its limit")
         return None

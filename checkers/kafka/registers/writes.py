@@ -36,7 +36,7 @@ from fencepost.checkers.kafka.registers.duties import Duties
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, Effect, Effects
 from fencepost.checkers.kafka.registers.model import EntryModel, State, Write
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, LINEARIZABLE, REQUESTED
-from fencepost.checkers.kafka.searching_checker import SearchingChecker
+from fencepost.checkers.kafka.searching_checker import LOG_PROCESS, SearchingChecker
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import NOT_OBSERVED, Reason
 from fencepost.checkers.state.event_index import NOW
@@ -212,7 +212,7 @@ class MetadataEntries(SearchingChecker):
         while violations < _REPORTS_PER_ENTRY:
             states = tuple(State(one.number, _words(one.value), one.duty) for one in versions)
             commits = [
-                Operation(one.index, one.index, "commit", states[one.number], None, "log") for one in versions[1:]
+                Operation(one.index, one.index, "commit", states[one.number], None, LOG_PROCESS) for one in versions[1:]
             ]
             failed = self.search(LINEARIZABLE, str(entry), [*writes, *commits], EntryModel(states))
             if failed is None:

@@ -1,10 +1,10 @@
 """The report of a check for linearizability: each key's operations, their legal orders, and why these end.
 
-The page's data are the fields of `_Key` and the other tuples here, as JSON lists. Times are *ranks* among all moments
-of the page, because only their order matters, and JavaScript's numbers cannot hold nanoseconds since 1970.
+The page's data are the fields of `DrawnKey` and the other tuples here, as JSON lists. Times are *ranks* among all
+moments of the page, because only their order matters, and JavaScript's numbers cannot hold nanoseconds since 1970.
 """
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice, takewhile
 from pathlib import Path
@@ -33,7 +33,7 @@ _MAX_TEXT, _MAX_ITEMS = 300, 24
 _SCRIPTS = ("words.js", "linearization_layout.js", "linearization_drawing.js", "linearization.js")
 
 
-class _Row(NamedTuple):
+class Row(NamedTuple):
     """One operation. `outcome` is `ok`, `info`, or `fail` for every call that the model did not get."""
 
     process: str
@@ -61,13 +61,13 @@ class _Order(NamedTuple):
     message: str | None = None
 
 
-class _Key(NamedTuple):
+class DrawnKey(NamedTuple):
     """The operations on one key, which is checked by itself. `failing` and `related` are numbers of its rows."""
 
     name: str | None
     verdict: Verdict
     message: str | None
-    rows: list[_Row]
+    rows: list[Row]
     initial: str
     orders: list[_Order]
     failing: int | None
@@ -106,15 +106,35 @@ def linearization_page(searched: SearchedHistory, outcome: CheckOutcome) -> str:
     if len(searched.calls) > MAX_OPERATIONS:
         notes.append(f"the history is long: only {MAX_OPERATIONS:,} operations are shown, those at violations first")
     name = Path(checked["history"]).name
-    data = {
+    heading = {
         "title": f"{name}: {checked['model']}",
         "verdict": checked["verdict"],
         "facts": f"{count(checked['operations'], 'operation')} · {count(len(parts), 'key')}",
         "notes": notes,
         "has_lines": has_lines(searched.calls) and not outcome.is_recording,
         "has_indexes": searched.has_indexes or not has_lines(searched.calls),
-        "packed": packed({"keys": keys, "faults": faults, "times": [str(time(moment)) for moment in ranks]}),
     }
+    return keys_page(heading, keys, faults, [str(time(moment)) for moment in ranks])
+
+
+def order_budget() -> WallBudget:
+    """Return the limits of the searches for the orders on one page."""
+    return WallBudget(_SEARCH_S, _SEARCH_BYTES)
+
+
+def keys_page(
+    heading: Mapping[str, Any],
+    keys: Sequence[DrawnKey],
+    faults: Sequence[tuple[int, int | None, str]],
+    times: Sequence[str],
+) -> str:
+    """Return the HTML that draws these keys.
+
+    heading: the page's title, verdict, facts and notes.
+    faults: the first rank, the last rank and the text of each.
+    times: the time of each rank.
+    """
+    data = {**heading, "packed": packed({"keys": keys, "faults": faults, "times": times})}
     return page(f"{data['title']} - Fencepost", data, "linearization.html", _SCRIPTS, styles=("linearization.css",))
 
 
@@ -167,11 +187,11 @@ class _KeyWriter:
 
     def __init__(self, searched: SearchedHistory, ranks: dict[int, int], shows_violations: bool) -> None:
         self._searched, self._ranks = searched, ranks
-        self._budget = WallBudget(_SEARCH_S, _SEARCH_BYTES)
+        self._budget = order_budget()
         self._located = dict(searched.analysis.counterexamples) if shows_violations else {}
         self._undecided = {undecided.part for undecided in searched.analysis.undecided}
 
-    def key(self, part: Hashable, members: list[_Member], shown: list[_Member]) -> _Key:
+    def key(self, part: Hashable, members: list[_Member], shown: list[_Member]) -> DrawnKey:
         model = PartModel(self._searched.model, part, self._searched.operations if self._searched.is_users else ())
         numbers = {operation: number for number, (_, operation) in enumerate(shown) if operation is not None}
         counterexample = self._searched.counterexamples.get(part)
@@ -183,14 +203,14 @@ class _KeyWriter:
         if verdict != "unknown":
             operations = [operation for _, operation in members if operation is not None]
             orders = legal_orders(operations, model, counterexample, self._budget.spend)
-        written = _with_states(orders, model, numbers, self._state_text)
+        written = with_states(orders, model, numbers, self._state_text)
         if counterexample is not None and counterexample.frontiers and verdict == "invalid":
             written = [
                 one._replace(message=replace(self._located[part], reasons=(order.remaining[0][1],)).words(part))
                 for one, order in zip(written, orders, strict=True)
             ]
             message = written[0].message if written else message
-        return _Key(
+        return DrawnKey(
             name=None if part is None else _clipped(literal(part)),
             verdict=verdict,
             message=message,
@@ -204,7 +224,7 @@ class _KeyWriter:
     def _state_text(self, state: Any) -> str:
         return _clipped(described(self._searched.model, "describe_state", state)) or _state_text(state)
 
-    def _row(self, call: Call, operation: Operation | None) -> _Row:
+    def _row(self, call: Call, operation: Operation | None) -> Row:
         if operation is None:
             text, outcome = Operation(0, None, call.f, call.argument).words(), "fail"
         else:
@@ -212,7 +232,7 @@ class _KeyWriter:
                 is_query=operation.result is None and self._searched.model.readonly(operation)
             )
             outcome = INFO if operation.crashed else OK
-        return _Row(
+        return Row(
             process=str(call.process),
             call=self._ranks[call.call],
             ret=None if call.ret is None or outcome == INFO else self._ranks[call.ret],
@@ -225,7 +245,7 @@ class _KeyWriter:
         )
 
 
-def _with_states(
+def with_states(
     orders: Sequence[LegalOrder], model: PartModel, numbers: dict[Operation, int], text_of: Callable[[Any], str]
 ) -> list[_Order]:
     """Add the model's state to each step of the linearizations. A shared prefix is computed only once."""

@@ -17,6 +17,7 @@ from typing import Any
 from fencepost.histories.text.escaping import printable
 
 _JSON_ESCAPE = re.compile(r"\\(?:u[0-9a-f]{4}|.)")
+_CODE = re.compile(r"<(style|script)>(.*?)</\1>", re.DOTALL)
 #: In execution order.
 _SCRIPTS = (
     "d3.min.js",
@@ -46,15 +47,24 @@ def page(
     scripts: Sequence[str] = _SCRIPTS,
     may_fetch: bool = False,
     styles: Sequence[str] = ("panels.css",),
+    frames: Sequence[str] = (),
 ) -> str:
     """Return the HTML of a page.
 
     data: JSON data in the format that the last script documents.
     may_fetch: allow requests to the page's own server.
+    frames: other pages of this function that it shows in frames. They become the field `frames` of the data, in Base64.
     """
     style = "".join(map(_file, ("report.css", *styles)))
     texts = [_file(name) for name in scripts]
-    policy = f"default-src 'none'; style-src {_hash(style)}; script-src {' '.join(map(_hash, texts))}; img-src data:"
+    allowed = {"style": [style], "script": list(texts)}
+    for frame in frames:  # A frame inherits the policy of its page.
+        for tag, text in _CODE.findall(frame):
+            allowed[tag].append(text)
+    if any(frames):
+        data = {**data, "frames": [base64.b64encode(frame.encode()).decode() for frame in frames]}
+    sources = "".join(f"{tag}-src {' '.join(dict.fromkeys(map(_hash, code)))}; " for tag, code in allowed.items())
+    policy = f"default-src 'none'; {sources}img-src data:"
     if may_fetch:
         policy += "; connect-src 'self'"
     return Template(_file(body)).substitute(

@@ -15,6 +15,7 @@ from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
+from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_execution
@@ -115,10 +116,12 @@ def report_page(run: CheckedRun) -> str:
     """Return the page for a run. It includes the shrunk or original run if that is in the same store."""
     other = _counterpart(run)
     shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
-    pictures = []
+    pictures, drawings = [], []
     room = MAX_BYTES
     for name, version in (("Shrunk run", shrunk), ("Original run", original)):
         if version is not None:
+            drawings.append(_linearization(version))
+            room -= len(drawings[-1])
             text, left_out = _fitting(version, room)
             room -= len(text)
             pictures.append(
@@ -136,7 +139,15 @@ def report_page(run: CheckedRun) -> str:
     return page(
         f"{title}{changed} - Fencepost",
         {"title": title, "changed": changed, "verdict": str(verdict), "pictures": pictures},
+        frames=drawings,
     )
+
+
+def _linearization(run: CheckedRun) -> str:
+    """Return the page that draws the run's keys that are not linearizable; "" if it has none."""
+    if not any(violation.rule in SEARCHED_RULES for violation in violations_in(run.results)):
+        return ""
+    return run_linearization_page(run.header, run.events) or ""
 
 
 def _counterpart(run: CheckedRun) -> CheckedRun | None:

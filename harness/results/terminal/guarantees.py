@@ -37,6 +37,7 @@ OF_ACLS_AND_SESSIONS = frozenset(
         *("ZkWatchBeforeData", "ZkSingleSystemImage", "ZkClientOrder", "ZkEphemeralsGone", "ZkSessionKept"),
     }
 )
+LINEARIZABILITY = "linearizability"
 #: The titles are padded to this width. A longer one takes the room that it needs.
 _TITLE = 21
 
@@ -94,6 +95,27 @@ def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in
         if in_pytest and claim.kind == ClaimKind.EPOCH_FENCING and claim.counts[Count.CHALLENGES] and not has_failover:
             words += "; not tried with a replaced controller"
         screen.table_row(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
+        if claim.kind == ClaimKind.METADATA_CONSISTENCY:
+            status, evidence = linearizability(shown)
+            words = evidence if status == "held" else f"{status}: {evidence}"
+            screen.table_row(f"  {LINEARIZABILITY:<{width}}  {words}", hang=_TITLE + 4)
+
+
+def linearizability(claims: Iterable[Claim]) -> tuple[str, str]:
+    """Return the status and the evidence of the searches for linearizations, which are part of several claims."""
+    searched = [claim for claim in claims if claim.counts[Count.LINEARIZED_KEYS]]
+    operations, keys, violated = (
+        sum(claim.counts[what] for claim in searched)
+        for what in (Count.LINEARIZED_OPERATIONS, Count.LINEARIZED_KEYS, Count.NOT_LINEARIZABLE)
+    )
+    size = f"{count(operations, 'operation')} on {count(keys, 'key')}"
+    if violated:
+        return "violated", f"{count(violated, 'key')} with a violation, of {size}"
+    if any(claim.gaps for claim in searched):
+        return "unknown", f"the check of {size} is incomplete"
+    return (
+        ("held", f"held for {size}") if searched else ("not tried", "no operation on metadata or offsets was counted")
+    )
 
 
 def invariant_lines(claims: Sequence[Claim]) -> list[str]:

@@ -104,10 +104,13 @@ def _guarantees(claims: Sequence[Claim]) -> dict[str, Any]:
         claim = remaining.pop(Claim(kind).id, None)
         absent = {"title": kind.words, "status": "not checked", "evidence": "this campaign has no result for it"}
         invariants.append({**(absent if claim is None else _claim(claim, has_faults)), "statement": statement})
+    status, evidence = guarantees.linearizability(claims)
+    others = [{"title": guarantees.LINEARIZABILITY, "status": status, "evidence": evidence}]
+    others += [_claim(claim, has_faults) for claim in remaining.values() if not guarantees.is_of_program(claim)]
     return {
         "program": [_claim(claim, has_faults) for claim in remaining.values() if guarantees.is_of_program(claim)],
         "invariants": invariants,
-        "others": [_claim(claim, has_faults) for claim in remaining.values() if not guarantees.is_of_program(claim)],
+        "others": others,
     }
 
 

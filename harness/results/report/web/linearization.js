@@ -185,7 +185,8 @@ function writeTools(keyNumber, orderNumber) {
 function show(keyNumber, orderNumber) {
   key = content.keys[keyNumber];
   layout = layOut(key, key.orders[orderNumber], content.faults);
-  history.replaceState(null, "", `#key=${keyNumber}&order=${orderNumber}`);
+  // Inside a run's report, the page has no address of its own.
+  if (!window.frameElement) history.replaceState(null, "", `#key=${keyNumber}&order=${orderNumber}`);
   fill(
     places.words,
     element("h1", {}, element("span", {class: report.verdict}, report.verdict.toUpperCase()), ` ${report.title}`),

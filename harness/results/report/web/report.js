@@ -1,7 +1,8 @@
 "use strict";
 /* The report page: the summary, the toolbar, the timeline and the selected event.
    Its data: {title, changed, verdict, pictures: [{name, facts, notes: [text, ...], packed}, ...]}; a picture is packed as
-   gzipped JSON in base 64, and unpacked when it is looked at (`picture.py` says what it holds). */
+   gzipped JSON in base 64, and unpacked when it is looked at (`picture.py` says what it holds).
+   `frames` may have a page for each picture, which draws its violations of linearizability. */
 
 const KEYS =
   "Drag to move, Ctrl + wheel to zoom. Keys: ← → move, + − zoom, n and p next and previous step, v what led " +
@@ -46,6 +47,7 @@ async function open(number, wanted = {}) {
   });
   writeWords(picture);
   writePanels(picture.violations[violation]);
+  writeLinearization(report.frames?.[number]);
   writeTools(picture);
   timeline.showViolation(picture.violations[violation] || null);
   places.canvas.setAttribute("aria-label", `Timeline of ${report.pictures[number].facts}`);
@@ -60,6 +62,20 @@ async function open(number, wanted = {}) {
   fill(places.details, element("p", {}, "Click an event to see its details."));
   if (event !== undefined) choose(event, false);
   document.documentElement.dataset.ready = "yes";
+}
+
+/** Show the page that draws the keys which are not linearizable, if the run has one. */
+function writeLinearization(encoded) {
+  const place = document.getElementById("linearization");
+  if (!encoded) return fill(place);
+  const srcdoc = new TextDecoder().decode(Uint8Array.from(atob(encoded), letter => letter.charCodeAt(0)));
+  const frame = element("iframe", {title: "The operations that are not linearizable", srcdoc});
+  frame.addEventListener("load", () => {
+    const body = frame.contentDocument.body;
+    const fit = () => (frame.height = body.offsetHeight + 4);
+    new frame.contentWindow.ResizeObserver(() => setTimeout(fit)).observe(body);
+  });
+  return fill(place, frame);
 }
 
 /** Select an event and show its details. */

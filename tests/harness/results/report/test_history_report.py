@@ -57,7 +57,7 @@ def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, 
     code, out, _ = command("check", history, "--model", "register", "--report", page)
     assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
     data = _picture(page)
-    (key,) = map(linearization_report._Key._make, data["keys"])
+    (key,) = map(linearization_report.DrawnKey._make, data["keys"])
     assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [[3, "read 2 but the register holds 1"]], key.message]]
     assert data["faults"] == [[2, 7, "start-partition n1"]]
     drawing = _drawing(page)
@@ -100,7 +100,7 @@ def test_a_shortened_page_keeps_the_end_of_the_order(
 ) -> None:
     monkeypatch.setattr(linearization_report, "MAX_OPERATIONS", 3)
     command("check", _two_keys(tmp_path / "h", 9), "--model", "register", "--report", tmp_path / "page.html")
-    (key,) = map(linearization_report._Key._make, _picture(tmp_path / "page.html")["keys"])
+    (key,) = map(linearization_report.DrawnKey._make, _picture(tmp_path / "page.html")["keys"])
     assert (key.orders[0][1], key.failing) == ([[0, "7"], [1, "8"]], 2)
 
 
@@ -129,7 +129,7 @@ def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, t
     history, page = _written(tmp_path / "register.jsonl", LINES[:7]), tmp_path / "page.html"
     assert command("check", history, "--model", "register", "--report", page)[0] == 0
     data = _picture(page)
-    (key,) = map(linearization_report._Key._make, data["keys"])
+    (key,) = map(linearization_report.DrawnKey._make, data["keys"])
     assert key.orders == [[0, [[1, "2"], [0, "1"], [2, "1"]], [], None]]
     assert data["faults"] == [[2, None, "start-partition n1"]]
 
@@ -238,6 +238,6 @@ def test_the_headline_has_the_reason_of_the_drawn_order(tmp_path: Path) -> None:
     lines = [("invoke", 0, "write", 3, 1), ("ok", 0, "write", 3, 2), ("invoke", 0, "write", 5, 3)]
     lines += [("invoke", 1, "read", None, 4), ("ok", 1, "read", 7, 5), ("ok", 0, "write", 5, 6)]
     check_history(_written(tmp_path / "h.jsonl", lines), _Described(), report=tmp_path / "page.html")
-    (key,) = map(linearization_report._Key._make, _picture(tmp_path / "page.html")["keys"])
+    (key,) = map(linearization_report.DrawnKey._make, _picture(tmp_path / "page.html")["keys"])
     assert (key.rows[0][3], key.orders[0][1][-1][1]) == ("WRITE", "value 5")
     assert [text[-7:] for text in (key.message, key.orders[1][3])] == ["holds 5", "holds 3"]
