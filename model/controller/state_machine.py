@@ -34,7 +34,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.records import WITHOUT_METADATA, FeatureLevelRecord, NoOpRecord, RemoveTopicRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
-from fencepost.model.metadata.state_rows import observe_image
+from fencepost.model.metadata.state_rows import image_of, observe_image
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminResponse,
@@ -112,9 +112,12 @@ class ControllerStateMachine:
         }
 
     def observe_derived_state(self) -> None:
-        """Record the image, unless it has uncommitted changes."""
-        if not self._state.pending_batches:
-            observe_image(self._node, self.image)
+        """Record the image, without its uncommitted changes."""
+        image = self.image
+        if self._state.pending_batches and self._node.simulation.reports_copies:
+            image = image_of(self.committed_entries())
+            image.next_offset = self._state.committed_end
+        observe_image(self._node, image)
 
     # --- on the Raft thread -----------------------------------------------------------------------------------------
 

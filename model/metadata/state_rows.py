@@ -1,5 +1,6 @@
 """A metadata image as rows of plain data, for the observation `derived-state`."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from fencepost.model.kernel.node import Node
@@ -29,6 +30,14 @@ def image_rows(image: MetadataImage) -> dict[str, Any]:
         for broker_id, replicas in image.offline_replicas.items()
     )
     return rows
+
+
+def image_of(entries: Iterable[tuple[str, Any, Any]]) -> MetadataImage:
+    """Return an image of these (table, key, value) entries. It serves only for its rows, and has no digest."""
+    image = MetadataImage()
+    for table, key, value in entries:
+        getattr(image, table)[key] = value
+    return image
 
 
 def observe_image(node: Node, image: MetadataImage) -> None:

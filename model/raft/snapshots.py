@@ -7,8 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.model.kernel.disk import Cell, Disk
-from fencepost.model.metadata.image import MetadataImage
-from fencepost.model.metadata.state_rows import image_rows
+from fencepost.model.metadata.state_rows import image_of, image_rows
 from fencepost.model.protocol.raft import SnapshotId, VoterSet
 
 DIRECTORY = "__cluster_metadata-0/"
@@ -26,10 +25,8 @@ class Snapshot:
 
     def rows(self) -> dict[str, Any]:
         """Return its content as the rows of `derived-state`."""
-        image = MetadataImage()
-        for table, key, value in self.entries:
-            getattr(image, table)[key] = value
-        return image_rows(image) | {f"voter/{node_id}": named for node_id, *named in self.voters or ()}
+        voters = {f"voter/{node_id}": named for node_id, *named in self.voters or ()}
+        return image_rows(image_of(self.entries)) | voters
 
 
 class SnapshotStore:
