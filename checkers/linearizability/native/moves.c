@@ -178,12 +178,26 @@ static int is_late(const Moves *moves, const CrashedClass *class, int32_t called
     return moves->window.position - call > (int64_t)TIMELY_EVENTS * part->width;
 }
 
+/* Add the move of the first operation that outlasts all calls, if the current return does not. */
+static int add_lasting(Moves *moves, const Configuration *from) {
+    const Window *window = &moves->window;
+    for (int32_t i = 0; window->position < moves->part->last_call && i < window->active_count; i++) {
+        const Pending *pending = &window->active[i];
+        if (pending->deadline < moves->part->last_call || mask_has(from->masks, pending->slot)) continue;
+        int32_t after = memo_next(moves->part->memo, from->state, pending->class_id);
+        if (after == REFUSED) continue;
+        return after == FAILED ? FAILED : add_successor(moves, from, after, pending->slot, -1, pending->operation, 0);
+    }
+    return 0;
+}
+
 int moves_successors(Moves *moves, const Configuration *from, int first_only) {
     Part *part = moves->part;
     const Window *window = &moves->window;
     const Word *crashed = from->masks + moves->layout.live;
     moves->found.count = 0;
     part->memo->stamp++;
+    if (part->memo->has_state_sets && add_lasting(moves, from) < 0) return FAILED;
     /* A pure operation that is legal but not done narrows a set of states. */
     for (int32_t i = 0; part->memo->has_state_sets && i < window->pure_count; i++) {
         const Pending *pending = &window->pure[i];

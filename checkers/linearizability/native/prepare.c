@@ -143,6 +143,7 @@ static int assign_slots(Part *part, Scratch *scratch) {
             continue;
         }
         int32_t deadline = part->pendings[event].deadline;
+        part->last_call = i;
         crashed += deadline < 0;
         fill_pending(part, scratch, event, deadline < 0 ? -1 : free_count ? scratch->slots[--free_count] : part->width++);
         part->pendings[event].deadline = deadline < 0 ? i : deadline;

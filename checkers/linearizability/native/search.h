@@ -141,7 +141,7 @@ typedef struct {
     int32_t *members;  /* indexes of the part's operations in the history; NULL for all */
     Pending *pendings; /* by operation */
     int32_t *events;   /* an operation for its call, -1 - operation for its return */
-    int32_t event_count, return_count;
+    int32_t event_count, return_count, last_call; /* last_call: its position among the events */
     CrashedClass *crashed;
     int32_t crashed_count, *crashed_members;
     int32_t width, crashed_bits;

@@ -17,8 +17,9 @@ reason, a crashed operation is not used if it leaves the state unchanged, or if 
 another overwrite.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple
 
 from fencepost.checkers.linearizability.pure.preparation import Part, Pending
@@ -81,14 +82,11 @@ class Expansion:
         """
         state, done, crashed, path = configuration
         window = self._window
-        found: list[Configuration] = []
+        found = self._moves_of_sets(configuration) if self._transitions.has_state_sets else []
         overwriting: list[Configuration] = []
         tried: dict[int, None] = {}
         target = self._transitions.target
         idle, crashed = crashed & IDLE, crashed & ~IDLE
-        for _, bit, class_id, index in window.pure if self._transitions.has_state_sets else ():
-            if not done & bit and (after := self._after(state, class_id)) != REFUSED:
-                found.append(self._moved(state, (after, done | bit, crashed, (index, path))))
         for pending in window.active:
             _, bit, class_id, index = pending
             if done & bit or class_id in tried:
@@ -114,6 +112,24 @@ class Expansion:
                 moves = overwriting if is_blind else found
                 moves.append(self._moved(state, (after, done, used_now, (members[used], path))))
         return found + overwriting
+
+    def _moves_of_sets(self, configuration: Configuration) -> list[Configuration]:
+        """Return the moves that come first if the state is a set of possible states.
+
+        Users of Porcupine let a timeout return after the last call, and their model keeps the states with and without
+        its effect. Linearized at once, it is resolved by the next read. Linearized late, each one doubles the set.
+        Then come the pure operations that narrow the set.
+        """
+        state, done, crashed, path = configuration
+        window, last_call = self._window, self._part.last_call
+
+        def moves(pendings: Iterable[Pending]) -> Iterator[Configuration]:
+            for _, bit, class_id, index in pendings:
+                if not done & bit and (after := self._after(state, class_id)) != REFUSED:
+                    yield self._moved(state, (after, done | bit, crashed & ~IDLE, (index, path)))
+
+        lasting = (pending for pending in window.active if window.position < last_call < pending.deadline)
+        return [*islice(moves(lasting), 1), *moves(window.pure)]
 
     def _moved(self, before: int, after: tuple[int, int, int, Any]) -> Configuration:
         """Return the configuration after a move. If the state has changed, more pure operations may be legal."""

@@ -52,6 +52,7 @@ class Part:
     pendings: a `Pending` for each operation, or None for a crashed one.
     events: an operation's index for its call, and -1 - index for its return.
     returns: the number of returns.
+    last_call: the position of the last call among the events.
     width: the most operations that are pending at once, including crashed ones.
     explored: the number of configurations that the probe explored.
     crashed: the classes of crashed operations.
@@ -67,6 +68,7 @@ class Part:
     pendings: list[Pending | None] = field(default_factory=list)
     events: list[int] = field(default_factory=list)
     returns: int = 0
+    last_call: int = 0
     width: int = 0
     explored: int = 0
     crashed: list[CrashedClass] = field(default_factory=list)
@@ -140,7 +142,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
             assert pending is not None
             free.append(pending.bit)
             continue
-        class_id = classes[event]
+        class_id, part.last_call = classes[event], position
         if event not in deadlines:
             crashed.setdefault(class_id, []).append(event)
             part.crashed_calls[event] = position

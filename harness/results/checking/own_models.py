@@ -85,7 +85,7 @@ def as_users_code(model: object) -> Iterator[None]:
     except (FencepostError, Exhausted, MemoryError):
         raise
     except ModelError as error:
-        raise InputError(str(error)) from None
+        raise InputError(str(error)) from error
     except (Exception, SystemExit) as error:
         model = getattr(model, "choice", model)  # inside `Nondeterministic`
         kind = model if isinstance(model, type) else type(model)

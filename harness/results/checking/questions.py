@@ -7,7 +7,7 @@ import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import product
+from itertools import chain, product
 
 from fencepost.checkers.linearizability.models.verbatim import (
     ErrorMeaning,
@@ -15,14 +15,14 @@ from fencepost.checkers.linearizability.models.verbatim import (
     examples_of,
     has_unclear_error,
 )
-from fencepost.checkers.linearizability.operation import Model
+from fencepost.checkers.linearizability.operation import Model, ModelError
 from fencepost.harness.results.checking.model_code import ModelCode
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.pairing import Call
 
 #: Each combination of meanings is checked for at most so many different errors.
-_MOST_ERRORS = 3
+_MOST_ERRORS = 5
 
 
 def error_options(options: Iterable[str]) -> dict[str, ErrorMeaning]:
@@ -43,6 +43,11 @@ def _matches(pattern: str, error: str) -> bool:
     return re.fullmatch(".*".join(map(re.escape, pattern.split("*"))), error.strip(), re.DOTALL) is not None
 
 
+def _pattern_of(error: str) -> str:
+    """Return the error with * for each address, which differs between the calls."""
+    return re.sub(r"\d+(?:[.:]\d+){2,}", "*", error)
+
+
 class Questions:
     """What is unclear about one history.
 
@@ -54,15 +59,15 @@ class Questions:
     ) -> None:
         examples, patterns = examples_of(calls), error_options(options)
         self._spellings = _spellings(model, dict.fromkeys(call.f for call in examples), reading)
-        #: The first call with each error that no option explains.
-        self._unexplained: dict[str, Call] = {}
+        #: The first call with each error that no option explains, by a pattern for the errors that are alike.
+        self._unexplained: dict[str, list[Call]] = {}
         errors: dict[str, ErrorMeaning] = {}
         for call in filter(has_unclear_error, examples):
             if call.error not in errors:
                 best = max((pattern for pattern in patterns if _matches(pattern, call.error)), key=len, default="")
                 errors[call.error] = patterns.get(best, ErrorMeaning.TIMEOUT)
                 if not best:
-                    self._unexplained[call.error] = call
+                    self._unexplained.setdefault(_pattern_of(call.error), []).append(call)
         for pattern, meaning in patterns.items():
             if not any(_matches(pattern, error) for error in errors):
                 reading.note(f"--option {meaning}={pattern} has no effect: no output has such an unknown error")
@@ -74,15 +79,16 @@ class Questions:
 
     def first(self, was_violated: bool, is_violated: Callable[[VerbatimReader], bool]) -> str | None:
         """Return a question on which the verdict depends, or None. `is_violated` checks with another reader."""
-        for reader, question in self._alternatives():
+        for reader, question in chain(self._other_spellings(), self._other_errors(was_violated)):
             try:
                 if is_violated(reader) != was_violated:
                     return question
-            except InputError:  # the model has raised an exception, so it is not written for this way
-                continue
+            except InputError as error:  # a model that raises an exception is not written for this way
+                if isinstance(error.__cause__, ModelError):
+                    raise
         return self._about_error(next(iter(self._unexplained))) if len(self._unexplained) > _MOST_ERRORS else None
 
-    def _alternatives(self) -> Iterator[tuple[VerbatimReader, str]]:
+    def _other_spellings(self) -> Iterator[tuple[VerbatimReader, str]]:
         assumed, unclear = self.assumed, {f: names for f, names in self._spellings.items() if len(names) > 1}
         changes = [{f: name} for f, names in unclear.items() for name in names[1:]]
         if len(unclear) > 1:
@@ -92,20 +98,22 @@ class Questions:
             options = " or ".join(f"--function {shlex.quote(f'{names[1]}={name}')}" for name in names)
             question = f"the verdict depends on whether your model calls a function {' or '.join(names)}; add {options}"
             yield replace(assumed, functions={**assumed.functions, **change}), question
-        if len(self._unexplained) <= _MOST_ERRORS:
-            choices = [
-                {
-                    error: one
-                    for error, one in zip(self._unexplained, meanings, strict=True)
-                    if one != ErrorMeaning.TIMEOUT
-                }
-                for meanings in product(ErrorMeaning, repeat=len(self._unexplained))
-            ]
-            for choice in sorted(choices[1:], key=len):
-                yield replace(assumed, errors={**assumed.errors, **choice}), self._about_error(next(iter(choice)))
+
+    def _other_errors(self, was_violated: bool) -> Iterator[tuple[VerbatimReader, str]]:
+        unexplained = self._unexplained
+        if not 0 < len(unexplained) <= _MOST_ERRORS:
+            return
+        # A timeout allows all that a refusal does. So refusals cannot remove a violation, and timeouts cannot add one.
+        meanings = ErrorMeaning.ANSWER, ErrorMeaning.TIMEOUT if was_violated else ErrorMeaning.REFUSAL
+        choices = [{pattern: meaning} for pattern in unexplained for meaning in meanings]
+        choices += (dict(zip(unexplained, each, strict=True)) for each in product(meanings, repeat=len(unexplained)))
+        changes = (tuple(item for item in choice.items() if item[1] != ErrorMeaning.TIMEOUT) for choice in choices)
+        for change in filter(None, dict.fromkeys(changes)):
+            errors = {call.error: meaning for pattern, meaning in change for call in unexplained[pattern]}
+            yield replace(self.assumed, errors={**self.assumed.errors, **errors}), self._about_error(change[0][0])
 
     def _about_error(self, error: str) -> str:
-        call = self._unexplained[error]
+        call = self._unexplained[error][0]
         name = shlex.quote(error if len(error) <= 60 else f"{error[:60]}*")
         question = (
             f"line {call.line}: {call.f} returned the error {name}, whose meaning may change the verdict; add --option "

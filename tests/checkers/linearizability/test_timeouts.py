@@ -96,6 +96,13 @@ def test_a_stream_with_timeouts_takes_linear_work(engine: Any, seed: int) -> Non
     assert linearizable(history, Stream, engine=engine, budget=WorkBudget(10_000))
 
 
+def test_timeouts_that_return_at_the_end_do_not_double_the_states(engine: Any) -> None:
+    history = [Operation(2 * digit, 99, "offer", digit) for digit in range(1, 13)]
+    history += [Operation(time, time, "read" if time % 2 else "append", 0, 0) for time in range(30)]
+    assert linearizable(history, Nondeterministic(choice := Digits()), engine=engine)
+    assert choice.calls < 300
+
+
 def test_no_search_calls_the_model_far_beyond_its_slice(engine: Any) -> None:
     history = [Operation(time, time, "offer", time) for time in range(1, 6)]
     history += [*(Operation(6, None, "append", digit) for digit in range(8)), Operation(7, 7, "read", None, -1)]

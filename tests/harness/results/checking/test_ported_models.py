@@ -109,6 +109,14 @@ def test_an_unknown_error_is_a_question_if_it_matters(
     assert ("line 1: put returned the error ErrFenced" in result.words()) == (verdict == "unknown")
 
 
+@pytest.mark.parametrize(
+    ("error", "count", "verdict"), [("E{}", 5, "valid"), ("E{}", 6, "unknown"), ("dial 10.0.0.{}:80", 6, "valid")]
+)
+def test_too_many_unknown_errors_are_a_question(path: Path, error: str, count: int, verdict: str) -> None:
+    puts = [({"Op": "put", "Value": 1}, {"Err": error.format(number)}) for number in range(count)]
+    assert check_history(intervals(path, *puts, ({"Op": "get"}, {"Data": 0})), Lower).verdict == verdict
+
+
 class Raw(SequentialModel):
     name = "raw"
     raw_values = True
