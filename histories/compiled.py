@@ -12,7 +12,7 @@ import os
 from typing import Any
 
 #: Increase this whenever the extension's interface changes. A stale build with another number is ignored.
-_INTERFACE = 3
+_INTERFACE = 4
 
 _reader: Any
 try:

@@ -7,11 +7,12 @@ Intervals may be in any order, if those of one process do not overlap.
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
+from operator import attrgetter
 from typing import Any, NamedTuple, overload
 
 from fencepost.histories import compiled
 from fencepost.histories.foreign.logical_time import NO_DISTINCT_TIMES, PLAIN_CLOCK, TIES_IN_FILE_ORDER, Clock
-from fencepost.histories.foreign.operations import HistoryOp, IntervalOp
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.pairing import Call, nemesis_note
 
 #: So many calls are made at once. Their objects stay in the processor's cache.
@@ -133,10 +134,11 @@ class EventTable:
     def __iter__(self) -> Iterator[HistoryOp]:
         return chain(self._table or (), self._rest)
 
-    def extend(self, events: list[HistoryOp]) -> None:
-        """Add the next events."""
-        held = 0 if self._table is None or self._rest else self._table.extend(events)
+    def extend(self, events: list[HistoryOp]) -> bool:
+        """Add the next events. Return whether one of them is the nemesis'."""
+        held, of_nemesis = (0, 0) if self._table is None or self._rest else self._table.extend(events)
         self._rest += events[held:]
+        return of_nemesis > 0 or NEMESIS in map(attrgetter("process"), events[held:])
 
     def paired(self) -> CallTable | None:
         """Return the calls, or None if the history is not regular. Call this once, after the last event."""

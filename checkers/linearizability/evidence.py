@@ -40,7 +40,7 @@ class EvidenceTally:
         if tells is None or getattr(tells, "__func__", None) is SequentialModel.tells:
             self._answers += len(operations) - len(crashed)
         else:
-            self._answers += sum(map(bool, map(tells, operations)))
+            self._answers += sum(map(tells, operations))
         self._failures.update(failed)
         self._indeterminate_reads.update(read.f for read in filter(self._model.readonly, crashed))
 

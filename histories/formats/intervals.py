@@ -37,10 +37,10 @@ from fencepost.histories.formats import outputs
 from fencepost.histories.formats.edn import read_forms
 from fencepost.histories.formats.etcd_reports import etcd_output
 from fencepost.histories.formats.interval_times import IntervalTimes, time_fields
-from fencepost.histories.formats.json_values import PLAIN_JSON_NOTATION, read_values
+from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.markers import is_marker
 from fencepost.histories.formats.outputs import Batch, Output, output_of, own_output, resolve_ok_fields, unwrapped
-from fencepost.histories.formats.scanning import BETWEEN_FORMS, Scanner
+from fencepost.histories.formats.scanning import BETWEEN_FORMS
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.templates import Templates
 from fencepost.histories.text.notation import literal
@@ -120,7 +120,7 @@ class _Reader:
         self._answered: Exception | None = None
         #: The error for the first marker. It applies if the file has nothing but markers.
         self._refusal: Exception | None = None
-        self._templates = Templates() if compiled.extension() and lines.reading.shares_values else None
+        self._templates = Templates(lines) if compiled.extension() and lines.reading.shares_values else None
 
     def operations(self) -> Iterator[Batch]:
         """Yield the invocations and completions."""
@@ -128,16 +128,9 @@ class _Reader:
         self._has_returns = RETURN in self._lines.reading.names.fields.values() or RETURN in time_fields(
             dict.fromkeys(_NAME.findall(sample))
         )
-        for first_line, maps in self._maps(is_edn=bool(_EDN_MAP.search(sample))):
-            done = 0
-            while done < len(maps):
-                batch = self._templates and self._templates.apply(maps, done, first_line, self._position)
-                if not batch or not batch[0]:
-                    self._number = first_line + done  # error messages use this line number
-                    batch = self._line(maps[done])
-                done += max(1, len(batch[0]) // 2)
-                self._position += len(batch[0])
-                yield batch
+        for batch in self._batches(is_edn=bool(_EDN_MAP.search(sample))):
+            self._position += len(batch[0])
+            yield batch
         if self._refusal is not None and not self._position:
             raise self._refusal
         self._times.check_units()
@@ -150,12 +143,14 @@ class _Reader:
         if self._answered is not None:
             raise self._answered
 
-    def _maps(self, is_edn: bool) -> Iterator[tuple[int, list[Any]]]:
-        """Yield the objects of consecutive lines, with the number of the first."""
-        lines = self._lines
-        scanner = Scanner(lines, PLAIN_JSON_NOTATION) if self._templates and not is_edn else None
-        for number, raw in read_forms(lines) if is_edn else read_values(lines, pauses=scanner is not None):
-            yield from scanner.maps() if scanner and raw is BETWEEN_FORMS else [(number, [raw])]
+    def _batches(self, is_edn: bool) -> Iterator[Batch]:
+        lines, templates = self._lines, self._templates
+        for number, raw in read_forms(lines) if is_edn else read_values(lines, pauses=templates is not None):
+            if templates and raw is BETWEEN_FORMS:
+                yield from templates.scan(self._position)
+                continue
+            self._number = number  # for error messages
+            yield (templates and templates.apply(raw, number, self._position)) or self._line(raw)
 
     def _line(self, raw: Any) -> Batch:
         if not isinstance(raw, dict):

@@ -161,11 +161,16 @@ def resolve_ok_fields(batches: Iterator[Batch], lines: Lines) -> Iterator[list[H
     held: list[tuple[HistoryOp, bool | None]] = []
     last_invocation: Any = None
     for ops, oks in batches:
-        sometimes_true |= {op.f: None for op in compress(ops, oks)}
-        free = 0 if held else oks.index(False) if False in oks else len(ops)
-        held += zip(ops[free:], oks[free:], strict=True)
-        last_invocation = next((op for op in reversed(ops[:free]) if op.type == INVOKE), last_invocation)
-        yield ops[:free]
+        if any(oks):
+            sometimes_true |= {op.f: None for op in compress(ops, oks)}
+        if held or (oks.count(None) < len(oks) and False in oks):
+            free = 0 if held else oks.index(False)
+            held += zip(ops[free:], oks[free:], strict=True)
+            ops = ops[:free]
+        for op in ops[-2:]:
+            if op.type == INVOKE:
+                last_invocation = op
+        yield ops
     if held:
         yield _decided([(last_invocation, None), *held], sometimes_true, lines)
 

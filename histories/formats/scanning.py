@@ -60,17 +60,6 @@ class Scanner:
             yield events, enumerate(maps, lines.number - len(maps) + 1)
             events, maps = [], []
 
-    def maps(self) -> Iterator[tuple[int, list[Any]]]:
-        """Read ordinary lines for as long as there are any. Yield lists of their maps, with the first line's number."""
-        maps: list[Any] = []
-
-        def scan(text: bytes) -> tuple[int, int]:
-            return self._native.scan(text, 0, 0, False, False, [], maps), len(maps)
-
-        for _ in self._lines.scanned_by(scan):
-            yield self._lines.number - len(maps) + 1, maps
-            maps = []
-
 
 @lru_cache(maxsize=1_024)
 def _is_extra(name: str) -> bool:

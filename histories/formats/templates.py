@@ -8,13 +8,16 @@ To learn where the free values go, the reader gets a copy of the line with a dis
 reader alone defines the format.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from enum import IntEnum
 from typing import Any
 
 from fencepost.histories import compiled
 from fencepost.histories.foreign.operations import IntervalOp
+from fencepost.histories.formats.json_values import PLAIN_JSON_NOTATION
 from fencepost.histories.formats.outputs import Batch
+from fencepost.histories.formats.python_values import FrozenMap
+from fencepost.histories.formats.source import Lines
 
 #: Each line is compared with the templates one by one, so there must be few.
 _MOST_TEMPLATES = 200
@@ -36,8 +39,9 @@ class _Node(IntEnum):
 class Templates:
     """The shapes of one file's lines, each with the recipes of its two events. It needs the C extension."""
 
-    def __init__(self) -> None:
-        self._native = compiled.extension()
+    def __init__(self, lines: Lines) -> None:
+        self._lines, self._native = lines, compiled.extension()
+        self._scanner = self._native.Scanner(IntervalOp, None, None, True, *PLAIN_JSON_NOTATION)
         self._templates: list[tuple[Any, ...]] = []
         self._attempts = 0
 
@@ -46,13 +50,22 @@ class Templates:
         """Whether no more shapes should be learnt."""
         return self._attempts >= _MOST_TEMPLATES
 
-    def apply(self, maps: list[Any], start: int, first_line: int, position: int) -> Batch:
-        """Return the events of the maps from `start` on, up to the first one of an unknown shape.
-
-        first_line: the line of `maps[0]`. position: the index of the first event.
-        """
-        batch: Batch = self._native.apply_templates(self._templates, IntervalOp, maps, start, first_line, position)
+    def apply(self, line: Any, number: int, position: int) -> Batch | None:
+        """Return the events of a parsed line, or None if its shape is unknown. `position` is the first one's index."""
+        batch: Batch | None = self._native.apply_templates(self._templates, IntervalOp, line, number, position)
         return batch
+
+    def scan(self, position: int) -> Iterator[Batch]:
+        """Read lines of JSON for as long as their shapes are known, and yield their events."""
+        batch: Batch = [], []
+
+        def scan(text: bytes) -> tuple[int, int]:
+            size = self._scanner.scan_by_templates(text, self._templates, self._lines.number + 1, position, *batch)
+            return size, len(batch[0]) // 2
+
+        for _ in self._lines.scanned_by(scan) if self._templates else ():
+            yield batch
+            position, batch = position + len(batch[0]), ([], [])
 
     def learn(
         self,
@@ -70,9 +83,10 @@ class Templates:
         shape, copy = self._traced(line, free, stand_ins)
         if len(stand_ins) <= _MOST_FREE_VALUES:
             events, oks = read(copy)
-            recipes = [tuple(_recipe(value, stand_ins) for value in event) for event in events]
+            flat_type = FrozenMap if self._lines.reading.is_verbatim else dict  # that saves a copy of each struct
+            recipes = [tuple(_recipe(value, stand_ins, flat_type) for value in event) for event in events]
             template, first = (shape, *recipes, oks[1]), expected[0][0]
-            if self._native.apply_templates([template], IntervalOp, [line], 0, first.line, first.index) == expected:
+            if self._native.apply_templates([template], IntervalOp, line, first.line, first.index) == expected:
                 self._templates.append(template)
 
     def _traced(
@@ -94,8 +108,8 @@ class Templates:
         return (_Node.MAP, tuple(fields)), copy
 
 
-def _recipe(value: Any, stand_ins: list[Any]) -> tuple[_Node, Any]:
-    """Return how a field of an event is made of the free values."""
+def _recipe(value: Any, stand_ins: list[Any], flat_type: type = dict) -> tuple[Any, ...]:
+    """Return how a field of an event is made of the free values. `flat_type` is for a map without collections."""
     for number, stand_in in enumerate(stand_ins):
         if value is stand_in:
             return _Node.FREE, number
@@ -103,5 +117,8 @@ def _recipe(value: Any, stand_ins: list[Any]) -> tuple[_Node, Any]:
         items = value.items() if type(value) is dict else enumerate(value)
         parts = tuple((name, _recipe(item, stand_ins)) for name, item in items)
         if any(recipe[0] is not _Node.CONSTANT for _, recipe in parts):
-            return _Node.MAP if type(value) is dict else _Node.LIST, parts
+            if type(value) is list:
+                return _Node.LIST, parts, list
+            is_flat = all(isinstance(item, int | float | str | None) for item in value.values())
+            return _Node.MAP, parts, flat_type if is_flat else dict
     return _Node.CONSTANT, value

@@ -2,7 +2,7 @@
 
 #include "reader.h"
 
-enum { INTERFACE = 3 };
+enum { INTERFACE = 4 };
 
 PyObject *type_strings[EVENT_TYPES];
 

@@ -21,3 +21,19 @@ bool append_new(PyObject *list, PyObject *item);
 /* The module's functions, in templates.c. */
 PyObject *may_be_free(PyObject *module, PyObject *value);
 PyObject *apply_templates(PyObject *module, PyObject *arguments);
+
+enum { OUTLINES = 256 };
+typedef struct Scanner Scanner;
+
+/* The events that templates make of consecutive lines, with the next line's number and the next event's index.
+ * recent: the template that last fitted each outline of a line. */
+typedef struct {
+    PyObject *templates, *event_type, *events, *oks, *recent[OUTLINES];
+    Py_ssize_t line, position;
+} Batch;
+
+/* Adds the events of a line that the scanner has split into tokens. Returns false if no template fits, or on an error. */
+bool add_by_template(Batch *batch, Scanner *scanner, const Token *line);
+
+/* Returns the value of a field of a map, or NULL. */
+PyObject *scanned_value(Scanner *scanner, const Token *token);

@@ -1,10 +1,10 @@
-/* The class `Scanner`, which makes Python objects of ordinary lines. ../formats/scanning.py is its only user.
+/* The class `Scanner`, which makes Python objects of ordinary lines. ../formats/scanning.py and templates.py use it.
  *
  * A function that returns NULL without an exception has found that the line is not ordinary. */
 
 #include "reader.h"
 
-enum { CACHED_VALUES = 1 << 13, MOST_CACHED_BYTES = 87, CACHED_NAMES = 1 << 10 };
+enum { CACHED_VALUES = 1 << 13, MOST_CACHED_BYTES = 87 };
 
 /* A recent value with its text. Most values recur, so this saves time and memory. */
 typedef struct {
@@ -13,7 +13,7 @@ typedef struct {
     char text[MOST_CACHED_BYTES];
 } Cached;
 
-typedef struct {
+struct Scanner {
     PyObject_HEAD
     /* The constructor's arguments, which own the references below. */
     PyObject *arguments;
@@ -21,27 +21,15 @@ typedef struct {
     int shares_collections;
     Line line;
     Cached *cache;
-    PyObject *names[CACHED_NAMES];
-} Scanner;
+};
 
 static PyObject *value_of(Scanner *self, const Token *token);
 
-/* Returns a plain string that is a map's key. There are few, so values do not share their cache, and cannot evict them. */
-static PyObject *name_of(Scanner *self, const Token *token) {
-    Py_ssize_t length = name_length(token);
-    const uint8_t *text = (const uint8_t *)token->start + 1;
-    PyObject **name = &self->names[(size_t)(text[0] * 131 + text[length / 2] * 31 + text[length - 1] * 7 + length) % CACHED_NAMES];
-    if (!*name || PyUnicode_GET_LENGTH(*name) != length || memcmp(PyUnicode_1BYTE_DATA(*name), text, (size_t)length))
-        Py_XSETREF(*name, value_of(self, token));
-    return Py_XNewRef(*name);
-}
-
 /* Adds the entry with this key, and returns whether it is new. */
 static bool add_entry(Scanner *self, PyObject *map, const Token *token) {
-    PyObject *key = token->kind == TEXT ? name_of(self, token) : token->kind < LIST ? value_of(self, token) : NULL;
+    PyObject *key = token->kind < LIST ? value_of(self, token) : NULL;
     if (key && self->line.is_edn && PyUnicode_CheckExact(key)) Py_SETREF(key, PyObject_CallOneArg(self->make_key, key));
-    /* The numbers in maps are often times, which would only push the names out of the cache. */
-    PyObject *value = !key ? NULL : token[1].kind == INTEGER ? PyLong_FromLongLong(token[1].number) : value_of(self, token + 1);
+    PyObject *value = key ? scanned_value(self, token + 1) : NULL;
     Py_ssize_t size = PyDict_GET_SIZE(map);
     bool is_new = value && !PyDict_SetItem(map, key, value) && PyDict_GET_SIZE(map) > size;
     Py_XDECREF(key);
@@ -95,6 +83,11 @@ static inline PyObject *cached_value(Scanner *self, const Token *token, PyObject
 
 static PyObject *value_of(Scanner *self, const Token *token) {
     return !token || token->kind == NIL_ATOM ? Py_NewRef(Py_None) : cached_value(self, token, new_value);
+}
+
+/* The numbers in maps are often times, which would only push other values out of the cache. */
+PyObject *scanned_value(Scanner *self, const Token *token) {
+    return token->kind == INTEGER ? PyLong_FromLongLong(token->number) : value_of(self, token);
 }
 
 /* Returns the fields that are not Jepsen's, unless one of them is another spelling of those. */
@@ -157,6 +150,18 @@ static PyObject *scan(Scanner *self, PyObject *arguments) {
     return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(at - text);
 }
 
+static PyObject *scan_by_templates(Scanner *self, PyObject *arguments) {
+    const char *text, *next;
+    Py_ssize_t size;
+    Batch batch = {.event_type = self->event_type};
+    if (!PyArg_ParseTuple(arguments, "y#O!nnO!O!", &text, &size, &PyList_Type, &batch.templates, &batch.line,
+                          &batch.position, &PyList_Type, &batch.events, &PyList_Type, &batch.oks))
+        return NULL;
+    const char *at = text;
+    while ((next = scan_line(&self->line, at, text + size)) && add_by_template(&batch, self, self->line.tokens)) at = next;
+    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(at - text);
+}
+
 static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords)) {
     Scanner *self = (Scanner *)type->tp_alloc(type, 0);
     int is_edn = 0;
@@ -173,14 +178,17 @@ static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UN
 
 static void destroy(Scanner *self) {
     for (int at = 0; self->cache && at < CACHED_VALUES; at++) Py_XDECREF(self->cache[at].value);
-    for (int at = 0; at < CACHED_NAMES; at++) Py_XDECREF(self->names[at]);
     PyMem_Free(self->cache);
     PyMem_Free(self->line.tokens);
     Py_DECREF(self->arguments);
     Py_TYPE(self)->tp_free(self);
 }
 
-static PyMethodDef methods[] = {{"scan", (PyCFunction)scan, METH_VARARGS, NULL}, {NULL, NULL, 0, NULL}};
+static PyMethodDef methods[] = {
+    {"scan", (PyCFunction)scan, METH_VARARGS, NULL},
+    {"scan_by_templates", (PyCFunction)scan_by_templates, METH_VARARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
 
 PyTypeObject scanner_type = {
     PyVarObject_HEAD_INIT(NULL, 0)

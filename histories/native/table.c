@@ -88,6 +88,7 @@ static bool add_event(Table *self, PyObject *given) {
 
 static PyObject *extend(Table *self, PyObject *batch) {
     if (!PyList_Check(batch) || self->calls) return PyErr_Format(PyExc_TypeError, "add lists, before the pairing");
+    int32_t of_nemesis = self->of_nemesis;
     Py_ssize_t added = 0, needed = self->event_count + PyList_GET_SIZE(batch);
     if (needed > self->event_room) {
         Event *events = needed > MOST_EVENTS ? NULL : PyMem_Realloc(self->events, 2 * (size_t)needed * sizeof *events);
@@ -96,7 +97,7 @@ static PyObject *extend(Table *self, PyObject *batch) {
         self->event_room = (int32_t)Py_MIN(2 * needed, MOST_EVENTS);
     }
     while (added < PyList_GET_SIZE(batch) && add_event(self, PyList_GET_ITEM(batch, added))) added++;
-    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(added);
+    return PyErr_Occurred() ? NULL : Py_BuildValue("ni", added, self->of_nemesis - of_nemesis);
 }
 
 static PyObject *event_at(Table *self, Py_ssize_t position) {
@@ -287,7 +288,7 @@ static inline bool is_atom(PyObject *value) { return value == Py_None || PyLong_
 /* Returns a field as `frozen` of ../formats/python_values.py does. done: the result for each object of the table. */
 static PyObject *frozen_field(Table *self, int32_t event, PyObject *frozen, PyObject *map_type, PyObject **done) {
     PyObject *value = field_of(self, event, VALUE), *item;
-    if (is_atom(value)) return Py_NewRef(value);
+    if (is_atom(value) || (PyObject *)Py_TYPE(value) == map_type) return Py_NewRef(value);
     int32_t position = self->events[event].objects[VALUE - PROCESS];
     PyObject **known = &done[position];
     if (*known) return Py_NewRef(*known);

@@ -126,16 +126,22 @@ class Reader:
     def _converted(self, calls: Iterable[Call], unused: UnusedValues, reading: ReadContext) -> Recorded:
         operations, conversions = Recorded(), {**self.functions, **self.answering}
         for call in calls:
-            operation = conversions[call.f](call)
+            begin, end, type_, process, f, key, argument, result = call[:8]
+            convert = conversions[f]
+            # A plain write or read needs no conversion, and calling one would take a tenth of a whole check.
+            is_bare = result is None if convert is command else convert is query and argument is None
+            if is_bare and type_ == OK and type(argument) in _PLAIN and type(result) in _PLAIN and type(key) in _PLAIN:
+                operations.append(tuple.__new__(Operation, (begin, end, f, argument, result, process, key)))
+                continue
+            operation = convert(call)
             if operation is None:
                 operations.failed.append(call.f)
                 continue
             operations.append(operation)
-            argument, result = call.argument, call.result
             if argument is operation.argument and (result is operation.result or result is argument or result is True):
                 continue
             if self.add_gaps is None:
-                unused.account_for(call, operation, conversions[call.f])
+                unused.account_for(call, operation, convert)
             # Count the arguments that the conversion has dropped, so that the user learns of them.
             if operation.argument is None and argument and hashable(argument) != operation.result:
                 reading.left_out[f"arguments of {call.f}"] += 1

@@ -20,7 +20,6 @@ from copy import copy
 from dataclasses import replace
 from functools import partial
 from itertools import islice
-from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -375,8 +374,7 @@ def _watched(
     """Read all events within the limits of time and memory, and collect the faults' lines in `nemesis`."""
     lines, count = EventTable(), 0
     while piece := [*islice(ops, _LINES_PER_CHECK)]:
-        lines.extend(piece)
-        if NEMESIS in map(attrgetter("process"), piece):
+        if lines.extend(piece):
             of_nemesis = {position: op for position, op in enumerate(piece, count) if op.process == NEMESIS}
             reading.left_out["lines of the nemesis"] += len(of_nemesis)
             nemesis |= of_nemesis

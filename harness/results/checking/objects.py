@@ -13,7 +13,7 @@ from fencepost.checkers.linearizability.operation import GrowingColumns, Model, 
 from fencepost.harness.results.checking.initial_values import suggest_initial
 from fencepost.harness.results.checking.locations import Locator
 from fencepost.harness.results.checking.model_code import ModelCode
-from fencepost.harness.results.checking.outcome import CheckOutcome, SearchedHistory, gc_disabled
+from fencepost.harness.results.checking.outcome import CheckOutcome, SearchedHistory, gc_delayed, gc_disabled
 from fencepost.harness.results.checking.own_models import REJECTS_NOTHING, can_reject
 from fencepost.harness.results.checking.recordings import gap_of_updates
 from fencepost.harness.results.checking.request import CheckRequest
@@ -49,7 +49,8 @@ def check_object(
     outcome.evidence = evidence = tally.evidence(operations)
     locator = Locator(calls, model, reading)
     options = SearchOptions(not whole, budget, search_engine(request.engine), file_time=locator.time.file_time())
-    analysis, contract = analyse(operations, model, options)
+    with gc_delayed():
+        analysis, contract = analyse(operations, model, options)
     outcome.violated, is_whole = analysis.verdict == INVALID, whole and not hasattr(model, "as_whole")
     if contract is not None:
         model = contract.model

@@ -16,6 +16,7 @@ from fencepost.histories.pairing import Call
 
 #: Fewer new objects cost the garbage collector little.
 _MANY_OBJECTS = 20_000
+_OBJECTS_PER_COLLECTION = 500_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,3 +71,14 @@ def gc_disabled() -> Iterator[None]:
             if gc.get_count()[0] > _MANY_OBJECTS:
                 gc.freeze()
             gc.enable()
+
+
+@contextmanager
+def gc_delayed() -> Iterator[None]:
+    """Collect garbage rarely. A search keeps its states, but a user's model may leave cycles behind."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(_OBJECTS_PER_COLLECTION)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
