@@ -64,7 +64,7 @@ def splits_by_key(model: object) -> bool:
 def described(model: object, method: Literal["describe_operation", "describe_state"], value: Any) -> str:
     """Return the model's own text for an operation or a state, or "" if it has none."""
     text = getattr(model, method)(value) if hasattr(model, method) else None
-    return "" if text is None else str(text)
+    return "" if text is None else str(text).strip()
 
 
 def initial_state(model: Any, part: Hashable) -> Any:

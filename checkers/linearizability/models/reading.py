@@ -138,7 +138,10 @@ class Reader:
                 operations.failed.append(call.f)
                 continue
             operations.append(operation)
-            if argument is operation.argument and (result is operation.result or result is argument or result is True):
+            kept = operation.argument
+            if argument is kept and (result is operation.result or result is argument or result is True):
+                continue
+            if result is operation.result and (argument is None or kept == (key, argument)):  # as in a map
                 continue
             if self.add_gaps is None:
                 unused.account_for(call, operation, convert)
@@ -181,9 +184,11 @@ def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operat
     ret, key = call.ret, call.key
     if call.type == INFO:
         ret = result = None
-    # This runs for each operation. The test saves three calls, and `tuple.__new__` is twice as fast as the constructor.
-    if type(argument) not in _PLAIN or type(result) not in _PLAIN or type(key) not in _PLAIN:
-        argument, result, key = hashable(argument), hashable(result), hashable(key)
+    # This runs for each operation. The tests save calls, and `tuple.__new__` is twice as fast as the constructor.
+    if type(argument) not in _PLAIN:
+        argument = hashable(argument)
+    if type(result) not in _PLAIN or type(key) not in _PLAIN:
+        result, key = hashable(result), hashable(key)
     return tuple.__new__(Operation, (call.call, ret, call.f, argument, result, call.process, key))
 
 
