@@ -162,6 +162,9 @@ def _check_parts(
     explored = sum([part.explored for part in parts])
     if not left:
         return AnalysisDetails([], [], explored, engine.name)
+    if getattr(model, "has_small_states", False):
+        # The orders of its crashed operations lead to few states, so the timely search would only repeat work.
+        engine = engine._replace(strategies=tuple(way for way in engine.strategies if not way.min_crashed))
     portfolio = Portfolio(left, engine, budget)
     outcomes: dict[int, PartOutcome] = {}
     limit = ""

@@ -18,6 +18,7 @@ transition shows that a hint is wrong.
         milliseconds (see `paced`), which raises `Exhausted` at the time limit.
     has_small_states: bool
         Whether the compiled search of an easy part is faster than `near_linear`. In a long history it is tried first.
+        Such a model needs no timely search.
     has_state_sets: bool
         Whether each state is a tuple of possible states, which a read-only operation may narrow.
 """
