@@ -279,7 +279,8 @@ def test_a_fixed_address_is_led_to_the_cluster(fencepost: Command, address: str,
     # It only pretends to try, because this machine may have a real broker there.
     start = f"import os\nassert 'FENCEPOST_HOSTS' in os.environ, 'could not reach {said}'"
     Path("service.py").write_text(start + SERVICE.replace('os.environ["KAFKA_BOOTSTRAP_SERVERS"]', repr(address)))
-    assert fencepost("exec", "--init", "--skip-waits", *WATCHED)[0] == 0
+    code, out, _ = fencepost("exec", "--init", "--skip-waits", *WATCHED)
+    assert code == 0, out
     written = tomllib.loads(Path("fencepost.toml").read_text())
     assert (written["service"]["g"]["hosts"], written["effects"]) == ({address: "{kafka}"}, OUT)
 

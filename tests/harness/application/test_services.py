@@ -202,7 +202,8 @@ def test_own_commands_must_reach_a_container(fencepost: Command, kind: str, prog
 def test_init_writes_a_file_that_runs_and_replaces_none(fencepost: Command) -> None:
     small = ("--virtual-time", "--brokers", "1", "--controllers", "1")
     init = ("exec", "--init", *small, "--", sys.executable, "step.py", "a.v1", "b", "--token", "hunter2")
-    assert fencepost(*init)[0] == 0
+    code, out, _ = fencepost(*init)
+    assert (code, "reaches topic:b too" in out) == (2, True)  # it copies bad records too
     text = Path("fencepost.toml").read_text()
     written = tomllib.loads(text)
     assert (written["topic"], list(written["feed"]), written["brokers"]) == (["a.v1:2", "b:2"], ["a.v1"], 1)
@@ -212,7 +213,7 @@ def test_init_writes_a_file_that_runs_and_replaces_none(fencepost: Command) -> N
             "environment": {"KAFKA_BOOTSTRAP_SERVERS": "{kafka}"},
         }
     }
-    assert written["effects"] == {"topic:b": "required"}
+    assert '# effects."topic:b" = "required"' in text
     assert "# Group b reads a.v1." in text
     assert fencepost("exec", "--duration", "1s")[0] == 0
     code, _, err = fencepost(*init)

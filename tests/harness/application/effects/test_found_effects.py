@@ -275,7 +275,7 @@ def test_a_wrong_line_about_effects_is_refused(fencepost: Command, line: str) ->
     assert (code, "effects" in err, len(err.splitlines())) == (254, True, 1)
 
 
-REJECT = "sql('INSERT INTO once VALUES (?, ?)', record.offset, record.value)"
+REJECT = "sql('INSERT INTO once VALUES (?, ?)', f'{record.partition}-{record.offset}', record.value)"
 
 
 @pytest.mark.parametrize(
