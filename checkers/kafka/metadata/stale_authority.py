@@ -10,8 +10,9 @@ and it truncates its log as the former leader says.
 
 *NoStaleAuthority.* The transport compares the epochs of messages between servers with those that the receiver has
 adopted: quorum, controller, broker and leader epochs. The receiver must not accept an older message, and must not
-change a role, a log, a high watermark or an ISR while it reads one. An effect that comes later, or stays in memory, is
-seen only in the response.
+change a role, a log, a high watermark or an ISR while it reads one. A KRaft controller must not write the ISR or the
+unfencing that it refuses as stale. MetadataMatchesRecords covers the cache of a ZooKeeper-mode broker. Any other effect
+that comes later, or stays in memory, is seen only in the response.
 
 *NoStaleAuthority.* ZooKeeper must commit no write of a controller whose epoch is older than that in /controller_epoch,
 whatever the znode, and even if the response is lost. As in Kafka, /feature and the blocks of producer ids are exempt.
@@ -31,9 +32,11 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.seen_epochs import (
     QUORUM,
     ZAB,
@@ -52,6 +55,7 @@ STALE_AUTHORITY = Rule(
     "No node or store changes its state on the authority of an older epoch than one that it has seen.",
     "KIP-98, KIP-320, KIP-380, KIP-595, Zab",
 )
+_STALE = ("STALE_BROKER_EPOCH", "FENCED_LEADER_EPOCH", "INVALID_UPDATE_VERSION")
 
 
 class StaleAuthority(BaseChecker):
@@ -95,6 +99,22 @@ class StaleAuthority(BaseChecker):
         epochs = obeyed.message_epoch, obeyed.seen_epoch
         return any(_admitted(report, obeyed) == epochs for report in reports if report.error is None)
 
+    @handles()
+    def _on_refusal(self, event: ev.AlterPartition | ev.BrokerHeartbeat) -> None:
+        """A KRaft controller records its answer to a request right after the records that the request has caused."""
+        if event.error not in _STALE or event.node not in self.state.timeline.quorum:
+            return
+        self.compared(STALE_AUTHORITY)
+        write = self.state.timeline.last(event.index, ev.MetadataWrite, node=event.node)
+        if write and (write.index + 1, write.time_us) == (event.index, event.time_us) and _grants(write, event):
+            self.report(
+                STALE_AUTHORITY,
+                f"At {seconds(event.time_us)} controller {event.node} refused the {event.f} request of broker "
+                f"{event.broker} with {event.error}, but wrote the change that it asked for",
+                event,
+                (write.index,),
+            )
+
     # --- stores -----------------------------------------------------------------------------------------------------
 
     @handles()
@@ -134,6 +154,18 @@ class StaleAuthority(BaseChecker):
         seen = self._epochs.newest[event.node].get(scope)
         if seen is not None and seen.fences(epoch) and self.is_new(event.node, scope, seen):
             self.report(STALE_AUTHORITY, stale_change(event, scope, epoch, seen), event, seen.events)
+
+
+def _grants(write: ev.MetadataWrite, request: ev.AlterPartition | ev.BrokerHeartbeat) -> bool:
+    """Whether a batch unfences the sender of a heartbeat, or sets nothing but the ISR of a proposal."""
+    if isinstance(request, ev.BrokerHeartbeat):
+        changes = (fields for kind, fields in write.records if kind == "BrokerRegistrationChangeRecord")
+        return any(fields["broker_id"] == request.broker and fields["fenced"] is False for fields in changes)
+    (kind, fields), *others = write.records
+    if others or kind != "PartitionChangeRecord" or fields["replicas"] or fields["leader"] != NO_LEADER_CHANGE:
+        return False
+    is_same = (fields["topic_id"], str(fields["partition"])) == (request.topic_id, split_partition(request.key)[1])
+    return is_same and set(fields["isr"] or ()) == set(request.isr)
 
 
 def stale_change(event: ev.Observation, scope: Scope, epoch: int, seen: SeenEpoch) -> str:

@@ -47,10 +47,13 @@ class Effects:
         match request:
             case ev.CreateTopic():
                 yield from self._of_creation(request, topic_id)
+                yield from self._of_new_partitions(
+                    request, success, len(request.assignments or ()) or request.partitions
+                )
             case ev.DeleteTopic():
                 yield self._of_deletion(request.key, topic_id)
             case ev.CreatePartitions():
-                yield from self._of_new_partitions(request, topic_id, request.count_)
+                yield from self._of_new_partitions(request, success, request.count_)
             case ev.Reassign():
                 yield from self._of_reassignment(request, topic_id)
             case ev.AclChange():
@@ -77,30 +80,29 @@ class Effects:
         given = {Entry(Kind.SETTING, resource, name): as_text(text) for name, text in (request.configs or {}).items()}
         for entry, value in {**dict.fromkeys(self._registers.entries(Kind.SETTING, resource)), **given}.items():
             yield _write(entry, value)._replace(creates=partial(self._is_initial_setting, value))
-        yield from self._of_new_partitions(request, topic_id, len(request.assignments or ()) or request.partitions)
 
     def _is_initial_setting(self, value: str | None, version: Version) -> bool:
         """In ZooKeeper, a creation replaces the settings before it learns whether the name is still free."""
         return version.value == value and (version.is_of_new_topic or self._is_on_zookeeper(version))
 
     def _of_new_partitions(
-        self, request: ev.CreateTopic | ev.CreatePartitions, topic_id: str | None, count: int
+        self, request: ev.CreateTopic | ev.CreatePartitions, success: ChangeRequest | None, count: int
     ) -> Iterator[Effect]:
         """Yield the creation of each partition below `count`. If that is -1, the broker's default decides."""
-        lives = {one.value: one for one in self._registers.versions(Entry(Kind.TOPIC, "", request.key)) if one.value}
-        for one in (known_id for known_id in lives if topic_id in (None, known_id)):
-            known = len(self._registers.entries(Kind.ASSIGNMENT, one))
-            # A ZooKeeper-mode broker answers once its cache has leaders, which may be those of an earlier topic.
-            is_deferred = self._is_on_zookeeper(lives[one]) and (topic_id is None or lives[one].number > 1)
-            is_deferred |= topic_id is None and any(map(self._is_on_zookeeper, self._first_assignments(one)))
+        topic_id = success.topic_id if isinstance(success, ev.TopicChange) else None
+        versions = self._registers.versions(Entry(Kind.TOPIC, "", request.key))
+        # In ZooKeeper mode, the controller gives a partition its first state some time after the request's write. The
+        # broker waits until its cache has leaders, but these may belong to another topic of that name.
+        has_waited = success is not None and sum(one.index < success.index for one in versions[1:]) == 1
+        for life in (version for version in versions if version.value and topic_id in (None, version.value)):
+            assignments = self._registers.entries(Kind.ASSIGNMENT, life.value)
+            firsts, known = [self._registers.versions(entry)[1] for entry in assignments], len(assignments)
+            is_deferred = not has_waited and any(map(self._is_on_zookeeper, (life, *firsts)))
             for index in range(max(1, known) if count < 0 else count if topic_id else min(count, known)):
-                entry = Entry(Kind.ASSIGNMENT, one, str(index))
+                entry = Entry(Kind.ASSIGNMENT, life.value, str(index))
                 fits = partial(_is_placed_as_asked, request, index)
                 accepts = _is_present if count > 0 or index == 0 else _is_anything
                 yield Effect(entry, "a new partition", fits, accepts, is_deferred)
-
-    def _first_assignments(self, topic_id: str) -> list[Version]:
-        return [self._registers.versions(entry)[1] for entry in self._registers.entries(Kind.ASSIGNMENT, topic_id)]
 
     def _of_deletion(self, topic: str, topic_id: str | None) -> Effect:
         entry = Entry(Kind.TOPIC, "", topic)

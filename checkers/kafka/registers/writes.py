@@ -17,6 +17,9 @@ of that name.
 *AcknowledgedMetadataWrite.* A write that changes nothing needs no record. It may rest on an old value only if the
 controller that answered had been replaced, or if the ZooKeeper server that was read had not applied the newer one.
 
+*AcknowledgedMetadataWrite.* In ZooKeeper mode, the new partitions of a topic are not required if its name was deleted
+before the response. The broker may then have waited for the leaders of another topic of that name.
+
 *DeletionRequested.* Example: `delete-acl` of one ACL also removes the resource's other ACL.
 """
 

@@ -155,3 +155,15 @@ def test_only_an_internal_topic_is_created_without_a_request(name, broken):
     assert history.broken() == broken
     history.commits(setting("topic", name, "8"))
     assert history.broken() == {INVENTED}
+
+
+@pytest.mark.parametrize(("is_deleted", "broken"), [(True, set()), (False, {MISSING})])
+def test_new_partitions_on_zookeeper_get_no_state_only_if_their_topic_is_deleted(is_deleted, broken):
+    history = Cluster()
+    history.header |= {"mode": "zk", "zookeepers": [1]}
+    history.client("invoke", "create-partitions", "a", {"count": 2}, 1)
+    history.client("invoke", "delete-topic", "a", {}, 2)
+    if is_deleted:
+        history.commits(("RemoveTopicRecord", {"topic_id": "t"}))
+    history.client("ok", "create-partitions", "a", {"topic_id": "t"}, 1)
+    assert history.broken() == broken
