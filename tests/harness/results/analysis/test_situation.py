@@ -16,7 +16,7 @@ from fencepost.harness.simulation.schedules.bug_reproductions import bug_reprodu
         ("KAFKA-4682", "state", "group billing: generation 1 with member-"),
         ("KAFKA-5202", "state", "app: "),
         ("KIP-497", "in_progress", "had proposed the ISR"),
-        ("ZOOKEEPER-2355", "in_progress", "invoked create topic payments"),
+        ("ZK-LOST-SETTING", "in_progress", "invoked alter config"),
     ],
 )
 def test_it_names_what_makes_the_decision_wrong(bug_id, field, words):

@@ -63,7 +63,14 @@ def test_transactions_have_not_held_if_there_was_none(tmp_path: Path) -> None:
     for committed, status in ((0, "not tried"), (1, "held")):
         counts = Counter({Count.CHALLENGES: 1, Count.COMMITTED: committed})
         claim = Claim(ClaimKind.TRANSACTIONS, confirmed=5, counts=counts)
-        assert data_of(page_of(tmp_path, claims=[claim.to_json()]))["others"][0]["status"] == status
+        assert data_of(page_of(tmp_path, claims=[claim.to_json()]))["others"][-1]["status"] == status
+
+
+def test_the_campaign_page_has_a_card_for_linearizability(tmp_path: Path) -> None:
+    counts = Counter({Count.LINEARIZED_OPERATIONS: 12, Count.LINEARIZED_KEYS: 3})
+    claim = Claim(ClaimKind.METADATA_CONSISTENCY, confirmed=5, counts=counts)
+    (card,) = data_of(page_of(tmp_path, claims=[claim.to_json()]))["others"]
+    assert card == {"title": "linearizability", "status": "held", "evidence": "held for 12 operations on 3 keys"}
 
 
 def test_every_fencing_check_of_the_model_has_a_sentence() -> None:
