@@ -15,7 +15,7 @@ _PURPOSES = {
     "topic feed setup instances restarts grace-period until-caught-up python "
     "client-property role virtual-time skip-waits",
     "Reading the history": "format field function only per-key",
-    "What is checked": "effects pipeline dead-letters key schema-registry "
+    "What is checked": "effects effects-per-input pipeline dead-letters key schema-registry "
     "expect input-ids output-ids verify allow recover-within strict plugin permanent ordinary-topics "
     "must-survive must-stay-writable rows planned must-roll-back "
     "assume migration topics partitions model models level initial option engine",
