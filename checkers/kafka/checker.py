@@ -5,7 +5,7 @@ findings; the policy decides which of them are violations. It counts each compar
 settles its part of a claim. A loss by design is stored as a `LossByDesign`.
 """
 
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from enum import Enum
 from types import MappingProxyType, UnionType
 from typing import ClassVar
@@ -16,7 +16,7 @@ from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import Assumption, Rule
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
+from fencepost.checkers.policy.causes import NO_CAUSE, SUSPENDED, Cause, Reason
 from fencepost.checkers.policy.damage import Basis
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.basis import basis_of
@@ -30,7 +30,6 @@ class HistorySource(Enum):
     """The kind of system that a history comes from. Only the simulation reports what its nodes decide."""
 
     SIMULATION = "simulation"
-    PROCEDURE = "a simulated procedure"
     REAL_KAFKA = "real Kafka"
     RELAYED_KAFKA = "a program on real Kafka"
     REAL_ZOOKEEPER = "real ZooKeeper"
@@ -125,6 +124,9 @@ class BaseChecker(EventRouter):
     def before(self, event: Event) -> None:
         """Override this to check deadlines: it is called while the shared state is still as it was before the event."""
 
+    def review(self, earlier: Sequence[Result]) -> None:
+        """Override this to build on the results of the checkers before this one. It is called just before `finish`."""
+
     def finish(self) -> Result:
         """Return the result. Called once, after the last event; override it for checks of the final state."""
         return self._result(self.is_applicable)
@@ -173,9 +175,12 @@ class BaseChecker(EventRouter):
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         blamed = (event.node if node is None else node, *details.nodes)
         assumes += rule.assumes
+        if self.state.policy.suspensions.covers(rule, (event.node, *blamed), events):
+            self.withdraw(rule, SUSPENDED)
+            return SUSPENDED
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
         is_waived = claim == ClaimKind.RECOVERY and rule.name in self.header.waived_rules
-        finding = Finding(cause, assumes, events, basis, is_on_one_branch, is_waived)
+        finding = Finding(cause, assumes, events, basis, is_on_one_branch, is_waived, rule.name, key or event.key)
         decision = self.state.policy.decide(finding)
         if decision.reason is None:
             checks.violated += 1

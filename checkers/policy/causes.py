@@ -186,6 +186,11 @@ WAIVED_BY_PLUGIN = Reason(
     "A plugin's change breaks this rule of timing or recovery on purpose, and names it in `waives`.",
     is_by_design=True,
 )
+SUSPENDED = Reason(
+    "suspended-by-step",
+    "a step had changed what the rule assumes",
+    "A step of a procedure changed a setting or the membership that the rule assumes.",
+)
 ALLOWED = Reason("allowed", flags.ALLOW + " accepts it", "`--allow` accepts this damage.")
 NOTHING_TO_COMPARE = Reason(
     "nothing-to-compare", "nothing to compare", "No event of the run called for a check of the claim."
@@ -231,6 +236,7 @@ REASONS = (
     UNSEEN_ATTEMPTS,
     FIRST_START_OFFSET,
     WAIVED_BY_PLUGIN,
+    SUSPENDED,
 )
 
 

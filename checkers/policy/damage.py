@@ -25,7 +25,7 @@ from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DiskLost, Injected, Recovered
 
-_METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
+METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
 _EPOCH_FILES = ("quorum-state", "zookeeper-accepted-epoch", "zookeeper-current-epoch")
 
 
@@ -163,7 +163,7 @@ class Catastrophes:
 
     def _take_loss(self, event: DiskLost, destruction: Destruction) -> None:
         file, was_synced = key_of(event.key), event.wiped or event.damaged
-        if file in _METADATA_FILES:
+        if file in METADATA_FILES:
             if was_synced and event.node in self._voters:
                 end_offset, first = self._wiped.get(event.node, (0, destruction))
                 self._wiped[event.node] = max(end_offset, event.end_offset if event.key == METADATA_LOG else 0), first

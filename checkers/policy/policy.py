@@ -7,8 +7,17 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Assumption
-from fencepost.checkers.policy.causes import CATASTROPHE, WAIVED_BY_PLUGIN, Cause, Reason
+from fencepost.checkers.policy.causes import (
+    CATASTROPHE,
+    REPLACED_LEADER,
+    UNCLEAN_ELECTION,
+    WAIVED_BY_PLUGIN,
+    Cause,
+    Reason,
+)
 from fencepost.checkers.policy.damage import Basis, Catastrophes, ForcedLosses
+from fencepost.checkers.policy.operator_steps import LOSS_RULES, OperatorSteps
+from fencepost.checkers.policy.suspensions import Suspensions
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
@@ -20,6 +29,7 @@ class Finding(NamedTuple):
     basis: the logs and clocks that it rests on.
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
     is_waived: its rule is one of timing or recovery, and a plugin's change breaks it on purpose.
+    rule, key: the name of its rule, and the partition or other object that it is about.
     """
 
     cause: Cause
@@ -28,6 +38,8 @@ class Finding(NamedTuple):
     basis: Basis = Basis()
     is_on_one_branch: bool = False
     is_waived: bool = False
+    rule: str = ""
+    key: str | None = None
 
 
 class Decision(NamedTuple):
@@ -49,13 +61,16 @@ class Policy:
         self.accepts_losses_by_design: bool = header.excuses
         self.forced = ForcedLosses(header)
         self.catastrophes = Catastrophes(header)
-        self.consumes = self.forced.consumes | self.catastrophes.consumes
+        self.steps = OperatorSteps(header)
+        self.suspensions = Suspensions(header)
+        self._parts = self.forced, self.catastrophes, self.steps, self.suspensions
+        self.consumes = frozenset[str]().union(*(part.consumes for part in self._parts))
 
     def take(self, event: Event) -> None:
-        """Learn what faults have destroyed."""
-        for damage in (self.forced, self.catastrophes):
-            if event.f in damage.consumes:
-                damage.take(event)
+        """Learn what faults and steps have destroyed."""
+        for part in self._parts:
+            if event.f in part.consumes:
+                part.take(event)
 
     def decide(self, finding: Finding) -> Decision:
         """Apply `STEPS` in their order."""
@@ -101,6 +116,16 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
     return Decision(after=f"This is a violation because the schedule forces the fault that caused it: {fault}.")
 
 
+def _operators_damage(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """In a procedure, committed data that your own steps or faults have destroyed is a violation."""
+    is_configured = decision.reason == UNCLEAN_ELECTION
+    if finding.rule not in LOSS_RULES or decision.reason in (None, REPLACED_LEADER) or not policy.steps.begun:
+        return None
+    if not is_configured and policy.steps.damage_behind(finding.events, finding.key) is None:
+        return None
+    return Decision(after="This is a violation because the procedure itself caused it.")
+
+
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
     """A finding is expected if a catastrophic fault has destroyed what it rests on, until all servers recover."""
     assumes = [
@@ -121,5 +146,6 @@ STEPS: tuple[Callable[[Policy, Finding, Decision], Decision | None], ...] = (
     _strict,
     _permitting_setting,
     _forced_fault,
+    _operators_damage,
     _catastrophic_fault,
 )

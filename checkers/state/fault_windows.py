@@ -111,7 +111,7 @@ class FaultWindows(EventRouter):
     only its own replicas (`is_offline`).
     """
 
-    def __init__(self, voters: VoterSets) -> None:
+    def __init__(self, voters: VoterSets, unstarted: Iterable[int] = ()) -> None:
         self._voters = voters
         #: The events that begin and end the recovery period.
         self.heal: ev.Heal | None = None
@@ -138,15 +138,15 @@ class FaultWindows(EventRouter):
         self._moved_clocks: set[int] = set()
         #: node -> the other end -> its links in `_windows`. A broker that is the controller has a link to itself.
         self._linked: dict[int, dict[int, dict[_Link, None]]] = {}
-        self._down: dict[int, str] = {}
-        #: node -> when its process last started; -> when it last started or resumed
+        self._down = dict.fromkeys(unstarted, "has not started")
+        #: node -> when its process last started; -> when it last started or resumed, unless it is being stopped
         self._started_us: dict[int, int] = {}
         self._running_us: dict[int, int] = {}
         #: Cache of `majorities_since`, which rules call very often. Every change clears it.
         self._earliest: dict[Hashable, int] = {}
 
     @handles()
-    def _on_voters(self, event: ev.RaftVoters | ev.RaftState) -> None:
+    def _on_voters(self, event: ev.RaftVoters | ev.RaftState | ev.NodeConfigured) -> None:
         if self._voters.changed:
             self._down.update((-voter, "can no longer vote") for voter in self._voters.lost)
             self._earliest.clear()
@@ -178,6 +178,11 @@ class FaultWindows(EventRouter):
             self._offline = {one for one in self._offline if one[1] != node or self._replicas[one] > event.time_us}
         if event.f in ("node-started", "node-stopped") and self.clocks[node] <= event.time_us:
             self._moved_clocks.discard(node)
+
+    @handles()
+    def _on_stop_request(self, event: ev.StopRequested) -> None:
+        self._earliest.clear()
+        self._running_us[event.node] = FOREVER_US
 
     @handles()
     def _on_fault(self, fault: ev.Injected) -> None:

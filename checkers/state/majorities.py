@@ -16,7 +16,7 @@ from fencepost.histories import vocabulary as ev
 
 def can_ensemble_elect(state: SharedState) -> bool:
     """Whether a majority of the ZooKeeper servers is left. True for a cluster without any."""
-    servers = state.timeline.header.zookeepers
+    servers = state.timeline.ensemble()
     return not servers or 2 * len(state.faults.failed.intersection(servers)) < len(servers)
 
 
@@ -59,8 +59,7 @@ def _needs_quorum(state: SharedState) -> bool:
     header = state.timeline.header
     if header.mode != MIGRATION and not header.is_migration:
         return True
-    may_have_claimed = any(driver.state == "BECOME_CONTROLLER" for driver in state.timeline.all(ev.MigrationState))
-    return may_have_claimed and not _has_begun(state, "delete-znodes")
+    return state.timeline.is_quorum_in_control
 
 
 def _has_begun(state: SharedState, step: str) -> bool:

@@ -11,6 +11,7 @@ may lack records although an ISR lists it: a leader's ISR (`leader.exempt`) or t
 (`exempt_in_committed_isr`).
 """
 
+from dataclasses import replace
 from typing import Any
 
 from fencepost.checkers.core.observations import METADATA_LOG
@@ -59,6 +60,11 @@ class ReplicaState(EventRouter):
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
         #: (entry before, leader epoch, first record, number of records) -> the entries of a real client's batch
         self._batches: dict[tuple[LogEntry, int, str, int], list[LogEntry]] = {}
+        #: node -> its logs in the last backup of its disk, by the partition's name
+        self._backups: dict[int, dict[str, ReplicaLog]] = {}
+        #: Release 0.5.0 did not record what a procedure restored.
+        self._hides_restores = bool(header.steps) and not header.offers(ev.DiskRestored.F)
+        self._brokers_only = set(header.brokers).difference(header.controllers)
         self._last_event: Event | None = None
         self._last_partition: PartitionLedger
         begins_on_zookeeper = header.mode in ("zk", "migration")
@@ -95,7 +101,8 @@ class ReplicaState(EventRouter):
     @handles()
     def _disk_lost(self, event: ev.DiskLost) -> None:
         node = event.node
-        if event.key == METADATA_LOG and event.wiped and (event.damaged or not self._voters_can_change):
+        is_of_voter = event.key == METADATA_LOG and node not in self._brokers_only
+        if is_of_voter and event.wiped and (event.damaged or not self._voters_can_change):
             self.causes.note_wiped_voter(node, event)
         partition = self.partitions.get(event.key)
         if partition is None:
@@ -124,6 +131,25 @@ class ReplicaState(EventRouter):
         for leader in listing:
             leader.exempt[node] = None
 
+    @handles()
+    def _disk_copied(self, event: ev.DiskCopied) -> None:
+        logs = {name: partition.replica(event.node) for name, partition in self._hosted.get(event.node, {}).items()}
+        self._backups[event.node] = {
+            name: replace(log, entries=list(log.entries), absent=set(log.absent)) for name, log in logs.items()
+        }
+
+    @handles()
+    def _disk_restored(self, event: ev.DiskRestored) -> None:
+        for name, backup in self._backups.get(event.source, {}).items():
+            if name in event.files:
+                log = self.partitions[name].replica(event.node)
+                log.cut(0)
+                log.entries += backup.entries
+                log.start, log.local_start = backup.start, backup.local_start
+                for offset in sorted(backup.absent):
+                    log.note_absent(offset)
+                _note_refetched(log)
+
     def _is_member(self, partition: PartitionLedger, node: int) -> bool:
         """Whether the node is electable, or in a leader's ISR that the controller may commit at any time."""
         state = self.view.partitions.get(partition.name)
@@ -151,6 +177,12 @@ class ReplicaState(EventRouter):
     def _log_opened(self, event: ev.LogOpened) -> None:
         _, log = self._replica(event)
         log.hosted = True
+        if self._hides_restores and not log.entries:
+            former = (fault.entries for fault in reversed(log.faults) if fault.from_offset == 0)
+            log.entries += next((entries for entries in former if len(entries) >= event.end_offset), ())[
+                : event.end_offset
+            ]
+            _note_refetched(log)
         if event.end_offset > log.end:
             opened = f"replica {event.node} of {event.key} opened a log that ends at {event.end_offset}"
             raise ContradictoryHistoryError(f"{opened}, but it wrote only to {log.end}")

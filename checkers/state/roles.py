@@ -69,7 +69,7 @@ class Controller(NamedTuple):
     """Which node is the cluster's active controller at one event.
 
     In a migration, ZooKeeper mode and the KRaft quorum each elect a controller. The quorum's counts only from its first
-    write to ZooKeeper, and until the operator deletes /controller in a rollback.
+    write to ZooKeeper, and until its /controller is deleted in a rollback.
 
     node: the node that became the controller in the highest epoch; None once it has resigned or stopped.
     waiting_voters: in a migration, the KRaft controllers, until the quorum takes over.
@@ -81,6 +81,10 @@ class Controller(NamedTuple):
     waiting: ev.ControllerClaimed | None = None
     node: int | None = None
     epoch: int = -1
+
+    def rolled_back(self, voters: tuple[int, ...]) -> "Controller":
+        """Return the state after a rollback. The voters wait again, because another migration may follow."""
+        return self if self.on_zookeeper else Controller(True, voters)
 
     def after(self, event: Event) -> "Controller":
         match event:
@@ -94,8 +98,6 @@ class Controller(NamedTuple):
                 return self._replace(waiting=None)
             case ev.MigrationState(state="SYNC_KRAFT_TO_ZK") if self.waiting_voters:
                 return Controller(False) if self.waiting is None else Controller(False).after(self.waiting)
-            case ev.MigrationStep(step="delete-znodes"):
-                return Controller(True, self.waiting_voters, self.waiting)
         return self
 
 

@@ -78,6 +78,8 @@ class BrokerSettings(EventRouter):
         self._receipts: dict[int, dict[str, list[_Receipt]]] = {}
         #: a topic's id, or another resource -> each committed version
         self._committed: dict[str, list[_Version]] = {}
+        #: In a procedure, each broker's own file.
+        self._files: dict[int, ev.NodeConfigured] = {}
         #: The answers of `numbers` since the last change. Each append asks.
         self._answers: dict[tuple[int, str, str, int], list[int]] = {}
 
@@ -85,7 +87,8 @@ class BrokerSettings(EventRouter):
 
     def values(self, broker: int, partition: str, setting: TopicSetting, since: int = NOW) -> list[str]:
         """Return the values that the broker can hold. The list is empty if the history shows none."""
-        static = self._header.properties.get(setting.of_brokers)
+        own = self._files[broker].properties if broker in self._files else {}
+        static = own.get(setting.of_brokers, self._header.properties.get(setting.of_brokers))
         values = (static if value is None else value for value in self._dynamic(broker, partition, setting, since))
         return [value for value in values if value is not None]
 
@@ -94,7 +97,7 @@ class BrokerSettings(EventRouter):
         question = broker, partition, setting.name, since
         if question not in self._answers:
             if setting.timing:
-                numbers = self._times_us(self._dynamic(broker, partition, setting, since), setting.timing)
+                numbers = self._times_us(self._dynamic(broker, partition, setting, since), setting.timing, broker)
             else:
                 numbers = [int(value) for value in self.values(broker, partition, setting, since)]
             self._answers[question] = sorted(numbers)
@@ -113,8 +116,10 @@ class BrokerSettings(EventRouter):
         held = (self._of_resource(broker, "group", group, name, NOW) for broker in self._header.brokers)
         return self._times_us([value for values in held for value in values] or [None], (default,))
 
-    def _times_us(self, values_ms: Iterable[str | None], static: tuple[TimingName, ...]) -> list[int]:
-        static_us = next((time_us for time_us in map(self._header.timing.get, static) if time_us is not None), None)
+    def _times_us(self, values_ms: Iterable[str | None], static: tuple[TimingName, ...], broker: int = -1) -> list[int]:
+        own = self._files[broker].timing if broker in self._files else {}
+        in_file = (own.get(name, self._header.timing.get(name)) for name in static)
+        static_us = next((time_us for time_us in in_file if time_us is not None), None)
         times_us = (static_us if value is None else int(value) * 1000 for value in values_ms)
         return [time_us for time_us in times_us if time_us is not None]
 
@@ -183,6 +188,10 @@ class BrokerSettings(EventRouter):
         elif receipts:
             receipts.clear()
         self._answers.clear()
+
+    @handles()
+    def _on_file(self, event: ev.NodeConfigured) -> None:
+        self._files[event.node] = event
 
     @handles()
     def _on_start(self, event: ev.NodeStarted) -> None:

@@ -75,7 +75,7 @@ class SharedState:
         self.settings = BrokerSettings(header, self.metadata)
         self.requests = AdminRequests(header, self.metadata, self.may_keep_mark)
         self.ledger = Ledger(header, self.metadata, self.settings, policy, self.voters.can_change, self.requests)
-        self.faults = FaultWindows(self.voters)
+        self.faults = FaultWindows(self.voters, header.servers if header.steps else ())
         self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)
         self.transactions = Transactions(header)
         self.transaction_logs = TransactionLogs(header, self.ledger)

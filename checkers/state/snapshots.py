@@ -13,6 +13,7 @@ from typing import NamedTuple
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata, Registration
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.replica_state import ContradictoryHistoryError, ReplicaState
+from fencepost.checkers.state.rollbacks import ROLLBACK_EVENTS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -85,14 +86,18 @@ class LogSnapshots:
     """Builds the snapshots of one partition's logs from its events of `KINDS`."""
 
     KINDS = (*_CHANGES, ev.LeaderStart, ev.FollowerStart, ev.HighWatermark)
+    #: These concern all partitions of a broker. The next `log-opened` shows their effect.
+    BACKUPS = (ev.DiskCopied, ev.DiskRestored)
 
     def __init__(self, header: Header) -> None:
         self._state = ReplicaState(header, MetadataView(header), voters_can_change=False)
 
-    def after(self, logs: Logs, event: ev.ReplicaEvent | ev.DiskLost) -> Logs:
+    def after(self, logs: Logs, event: ev.ReplicaEvent | ev.DiskLost | ev.DiskCopied | ev.DiskRestored) -> Logs:
         """Feed the event to the mutable state, and copy what has changed in the log of the event's broker."""
         with suppress(ContradictoryHistoryError):  # The checkers report it. The log stays as it was.
             self._state.feed(event)
+        if isinstance(event, self.BACKUPS):
+            return logs
         log, committed = logs.of(event.node), logs.committed
         topic_id = topic_id_of(event.key) if isinstance(event, ev.DiskLost) else event.topic_id
         # A recreated topic begins with an empty log. The loss or removal of another topic's files changes nothing.
@@ -141,7 +146,7 @@ class MetadataSnapshots:
     merge: turns the two metadata logs of a migration into one.
     """
 
-    KINDS = (ev.MetadataApplied, ev.MigrationStep)
+    KINDS = (ev.MetadataApplied, ev.MetadataLogAbandoned, *ROLLBACK_EVENTS)
 
     def __init__(self, header: Header, merge: Callable[[Event], Event | None] | None) -> None:
         self._view, self._merge = MetadataView(header), merge

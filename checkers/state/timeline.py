@@ -31,6 +31,7 @@ from fencepost.checkers.state.roles import (
     consumers_after,
     replicas_after,
 )
+from fencepost.checkers.state.rollbacks import ROLLBACK_EVENTS, is_rollback
 from fencepost.checkers.state.snapshots import Logs, LogSnapshots, Metadata, MetadataSnapshots
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -102,8 +103,22 @@ class Timeline(EventIndex):
         """The controller that is in charge."""
         mode = self.header.mode
         initial = Controller(mode in ("zk", "migration"), self.quorum if mode == "migration" else ())
-        events = self.select((*CLAIM_EVENTS, ev.NodeStopped, ev.MigrationState, ev.MigrationStep))
-        return Track(events, initial, Controller.after)
+        events = self.select((*CLAIM_EVENTS, ev.NodeStopped, ev.MigrationState, *ROLLBACK_EVENTS))
+        return Track(events, initial, self._controller_after)
+
+    def _controller_after(self, controller: Controller, event: Event) -> Controller:
+        return controller.rolled_back(self.quorum) if is_rollback(event, self.header) else controller.after(event)
+
+    def rollback_after(self, index: int) -> Event | None:
+        """Return the first rollback of a migration after the event with this index."""
+        return next((event for event in self.later(index, *ROLLBACK_EVENTS) if is_rollback(event, self.header)), None)
+
+    @property
+    def is_quorum_in_control(self) -> bool:
+        """Whether the quorum of a migration has claimed /controller, and no rollback has followed."""
+        claims = (claim for claim in self.earlier(NOW, ev.MigrationState) if claim.state == "BECOME_CONTROLLER")
+        claim = next(claims, None)
+        return claim is not None and self.rollback_after(claim.index) is None
 
     def successor(self, node: int, before: int = NOW) -> ev.ControllerClaimed | ev.MigrationClaimed | None:
         """If a node was a controller and another had taken over since, return the latest takeover."""
@@ -126,7 +141,17 @@ class Timeline(EventIndex):
     def voters(self, node: int | None, before: int = NOW) -> list[int]:
         """Return the voters of the metadata quorum, as a node knew them."""
         known = None if node is None else self.last(before, ev.RaftVoters, node=node)
-        return list(self.header.voters or self.quorum) if known is None else [voter[0] for voter in known.voters]
+        if known is not None:
+            return [voter[0] for voter in known.voters]
+        return self._listed("controller", node, before) or list(self.header.voters or self.quorum)
+
+    def ensemble(self, node: int | None = None, before: int = NOW) -> Sequence[int]:
+        """Return ZooKeeper's servers, as the file of one of them lists them; by default that of the last to start."""
+        return self._listed("zookeeper", node, before) or self.header.zookeepers
+
+    def _listed(self, role: str, node: int | None, before: int) -> list[int]:
+        files = self.earlier(before, ev.NodeConfigured) if self.header.steps else ()
+        return next((list(file.voters) for file in files if role in file.roles and node in (None, file.node)), [])
 
     def metadata_end(self, node: int, before: int = NOW) -> int:
         """Return the end offset of a node's metadata log."""
@@ -209,7 +234,8 @@ class Timeline(EventIndex):
     def logs(self, partition: str) -> Track[Logs]:
         """Return the logs of a partition. A rule that checks every append is faster with the ledger."""
         if partition not in self._logs:
-            events = self.select(LogSnapshots.KINDS, lambda e: key_of(e.key) == partition)
+            kinds = (*LogSnapshots.KINDS, *LogSnapshots.BACKUPS)
+            events = self.select(kinds, lambda event: event.key is None or key_of(event.key) == partition)
             self._logs[partition] = Track(events, Logs(), LogSnapshots(self.header).after)
         return self._logs[partition]
 

@@ -5,7 +5,7 @@ the rules check a leader or a candidate against its own set. A voter is a node t
 disk replacement the node is a different replica, which has made no promises. Example: controller 103 restarts with an
 empty disk. The voters are still 101, 102 and the old 103, and a majority needs two of them.
 
-Otherwise the voters are those in the history's header.
+Otherwise the voters are those in the history's header, or in a procedure those in each controller's file.
 """
 
 from typing import Any
@@ -69,10 +69,10 @@ class VoterSets(EventRouter):
         return tuple(dict.fromkeys((self.in_force, *map(self.of, self.in_force))))
 
     @handles()
-    def take(self, event: ev.RaftVoters | ev.RaftState) -> None:
-        """Take a controller's voter set, or its election. A voter is reported as (id, log directory, address)."""
+    def take(self, event: ev.RaftVoters | ev.RaftState | ev.NodeConfigured) -> None:
+        """Update the voters from a controller's log, file or election. A voter is (id, log directory, address)."""
         node = event.node
-        if not self.can_change:
+        if not self.can_change and not self._by_node and not isinstance(event, ev.NodeConfigured):
             return
         before = self.counted, self.lost
         if isinstance(event, ev.RaftVoters):
@@ -80,6 +80,10 @@ class VoterSets(EventRouter):
             self._own[node] = list(event.own[1:])
             self.offsets[node] = event.offset
             self.known = tuple(dict.fromkeys((*self.known, *self._by_node[node])))
+        elif isinstance(event, ev.NodeConfigured):
+            if "controller" in event.roles and event.voters and not self.can_change:
+                self._by_node[node] = {voter: [] for voter in event.voters}
+                self.known = tuple(dict.fromkeys((*self.known, *event.voters)))
         elif event.state == "leader" and event.leader_epoch > self._leader[0]:
             self._leader = (event.leader_epoch, node)
         if node == self._leader[1]:

@@ -4,7 +4,8 @@ Each event goes first to the policy. Then it updates the shared state. Then each
 For speed, the list of these calls is built once for each kind of event, as a `_Route`.
 
 A migration has a ZooKeeper side and a KRaft side. So its checkers run in four groups, each with its own *view* of the
-history and its own shared state. Any other run has one group.
+history and its own shared state. If a procedure abandons the quorum's log, a new group takes over the KRaft side. Any
+other run has one group.
 
 A checker that raises gets no more events, and leaves its claim open, so the run cannot be VALID. The same holds for one
 that never made a check which the events called for.
@@ -23,6 +24,7 @@ from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION
 from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
+from fencepost.checkers.kafka.migration.succession import QuorumSuccession
 from fencepost.checkers.kafka.migration.views import EventView, header_for_mode, quorum_view, zookeeper_view
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
@@ -73,9 +75,12 @@ class CheckerSet:
         self._policy = Policy(header)
         self._of_user = [UserChecker(rule) for rule in with_code(user_rules_of(header), user_rules)]
         self._failure: str | None = None
+        #: Notices when a procedure begins a second migration, and has the events so far.
+        self._quorums = QuorumSuccession(header) if header.steps and header.mode == MIGRATION else None
+        self._finished: list[Result] = []
         target, mode = _target(header), header.mode
         kinds = [kind for kind in checkers if target in kind.targets]
-        if mode != MIGRATION or target not in (HistorySource.SIMULATION, HistorySource.PROCEDURE):
+        if mode != MIGRATION or target is not HistorySource.SIMULATION:
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
         self._groups = [
@@ -99,6 +104,8 @@ class CheckerSet:
         try:
             if event.f in self._policy.consumes:
                 self._policy.take(event)
+            if self._quorums is not None and self._quorums.is_abandoned_by(event):
+                self._replace_quorum_side(self._quorums.events_without_quorum())
             for group in self._groups:
                 seen = event if group.view is None else group.view(event)
                 if seen is not None:
@@ -107,6 +114,12 @@ class CheckerSet:
                 checker.feed(event)
         except Exception as error:  # The policy or a view has failed, so no checker can be trusted to see everything.
             self._failure = self._failure or f"it {_failure_at(event, error)}"
+
+    def _replace_quorum_side(self, events: Iterable[Event]) -> None:
+        for position, group in enumerate(self._groups):
+            if group.header.mode == KRAFT:
+                self._finished += group.finish(())
+                self._groups[position] = group.successor(events)
 
     def feed_all(self, events: Iterable[Event]) -> None:
         """Pass each of the events as `feed` does."""
@@ -135,7 +148,9 @@ class CheckerSet:
 
     def finish(self) -> list[Result]:
         """Return the result of each checker. Call it once, after the last event."""
-        results = [result for group in self._groups for result in group.finish()]
+        results = list(self._finished)
+        for group in self._groups:
+            results += group.finish(results)
         results += [checker.finish() for checker in self._of_user]
         return (
             results if self._failure is None else [*results, _crashed("suite", ClaimKind.COMPLETE_RUN, self._failure)]
@@ -168,7 +183,7 @@ class _Group:
         event_view: EventView | None = None,
         suffix: str = "",
     ) -> None:
-        self.view = event_view
+        self.header, self.view = header, event_view
         self._suffix = suffix
         self._state = SharedState(header, policy)
         self._kinds = [kind for kind in kinds if kind.is_wanted(header)]
@@ -250,8 +265,18 @@ class _Group:
         for routes in self._routes:
             routes.clear()
 
-    def finish(self) -> list[Result]:
-        results = [self._result(kind) for kind in self._kinds]
+    def successor(self, events: Iterable[Event]) -> "_Group":
+        """Return a group of new checkers for the rest of a migration. Its state begins with these earlier events."""
+        group = _Group(self.header, MIGRATION, self._kinds, self._state.policy, self.view)
+        for event in filter(None, map(self.view, events)) if self.view else events:
+            for _, update in group._state.updates(event):
+                update(event)
+        return group
+
+    def finish(self, earlier: Sequence[Result]) -> list[Result]:
+        results: list[Result] = []
+        for kind in self._kinds:
+            results.append(self._result(kind, [*earlier, *results]))
         for result in results:
             result.checker += self._suffix
         return results
@@ -262,7 +287,7 @@ class _Group:
         for route in self._all_routes:
             route.events.clear()
 
-    def _result(self, kind: type[BaseChecker]) -> Result:
+    def _result(self, kind: type[BaseChecker], earlier: Sequence[Result]) -> Result:
         checker = self._checkers.get(kind)
         if kind in self._unstarted:
             return _crashed(kind.name, kind.claim, self._unstarted[kind])
@@ -271,6 +296,7 @@ class _Group:
         failure = self._failures.get(checker)
         if failure is None:
             try:
+                checker.review(earlier)
                 return self._audited(checker, checker.finish())
             except Exception as error:  # As in the constructor.
                 failure = f"it failed at the end: {type(error).__name__}: {error}"
@@ -322,8 +348,6 @@ def run_checkers(
 
 
 def _target(header: Header) -> HistorySource:
-    if header.steps:
-        return HistorySource.PROCEDURE
     if header.mode == ENSEMBLE:
         return HistorySource.REAL_ZOOKEEPER
     if header.target == RELAYED_KAFKA:

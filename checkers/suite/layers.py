@@ -10,6 +10,8 @@ from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
 class Layer(IntEnum):
     """A layer of the system under test. Each relies on those before it."""
 
+    #: What an operator has done to the cluster.
+    PROCEDURE = auto()
     #: Raft, Zab, and what a node has promised to keep.
     CONSENSUS = auto()
     METADATA = auto()
@@ -24,6 +26,7 @@ class Layer(IntEnum):
 
 #: By the package or module of a checker, within `checkers.kafka`. All others are about `Layer.CLIENTS`.
 _SOURCES = {
+    Layer.PROCEDURE: ("procedures",),
     Layer.CONSENSUS: ("quorum", "promises.durability", "zookeeper.log", "zookeeper.sessions", "zookeeper.stats"),
     Layer.METADATA: (
         "metadata",

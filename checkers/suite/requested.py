@@ -52,8 +52,6 @@ def _claims_of(header: Header) -> list[ClaimId]:
 
 
 def _of_cluster(header: Header) -> list[ClaimKind]:
-    if header.steps:
-        return [ClaimKind.PROCEDURE, ClaimKind.ACKNOWLEDGED_RECORDS]
     if header.mode == ENSEMBLE:
         return [ClaimKind.CONSISTENCY, ClaimKind.RECOVERY]
     if header.target == RELAYED_KAFKA:
@@ -69,6 +67,8 @@ def _of_cluster(header: Header) -> list[ClaimKind]:
         kinds = list(_OF_EVERY_SIMULATION)
         if header.application is None:
             kinds += [ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS]
+        if header.steps:
+            kinds.append(ClaimKind.PROCEDURE)
         if "subscribe" in header.operations:
             kinds.append(ClaimKind.CONSUMER_GROUPS)
     if header.has_transactions:

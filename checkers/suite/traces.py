@@ -120,7 +120,14 @@ _OF_SERVERS = (
     Trace(ev.TxnResponse, (ev.TxnRequest,)),
     Trace(ev.TxnStateWritten, (ev.TxnCoordinatorLoaded,)),
     Trace(ev.MigrationWritten, (ev.MigrationClaimed,)),
-    Trace(ev.MigrationClaimed, (ev.MigrationState, ev.MigrationStep, ev.BrokerRegistration)),
+    Trace(ev.MigrationClaimed, (ev.MigrationState, ev.BrokerRegistration)),
+    # Release 0.5.0 recorded neither the stages nor the files in a procedure.
+    Trace(
+        ev.MigrationClaimed,
+        (ev.MigrationStep,),
+        unless=lambda events: ev.StepBegan.F in events and ev.NodeConfigured.F not in events,
+    ),
+    Trace(ev.ProcedureEnded, (ev.ClusterHealth,)),
 )
 #: What servers record when they serve a client, and what the client records when it is served.
 _OF_CLIENTS = (
@@ -172,8 +179,6 @@ def missing_traces(header: Header, events: ByKind) -> Iterator[str]:
 
 
 def _traces_of(header: Header) -> list[Trace]:
-    if header.steps:  # its own operator takes the steps of a migration
-        return [Trace(ev.ProcedureEnded, (ev.ClusterHealth,)), *_OF_CLIENTS]
     if header.target is None:
         return [*_OF_SERVERS, *(_OF_CLIENTS if header.application is None else _OF_PROGRAMS)]
     # Only the full workload ends with final offsets, and lasts long enough for the observer's polls.

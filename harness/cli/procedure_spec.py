@@ -6,9 +6,9 @@ from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters, with_own_settings
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, own_duration_us
+from fencepost.harness.simulation.procedures.reading import StepReader, setting_text
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.step_reading import StepReader, setting_text
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, version_of
 from fencepost.model.configuration.releases import nearest_release
@@ -18,7 +18,7 @@ from fencepost.model.procedures.steps import Procedure
 def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> SimulationOptions:
     """Return the options with the procedure's `cluster` as their defaults, unless they give the user's cluster."""
     fields = FieldReader(schedule.data, schedule.source, "a procedure")
-    for name in ("comment", "mode", "cluster", "steps", "faults", "duration", "duration_us"):
+    for name in ("comment", "mode", "cluster", "steps", "faults", "workload", "simulation", "duration", "duration_us"):
         fields.take(name, lambda _: None, None)
     fields.finish()
     reader = FieldReader(schedule.data.get("cluster", {}), schedule.source, "cluster")
@@ -47,7 +47,7 @@ def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> Simu
 
 
 def with_procedure(
-    spec: RunSpec, schedule: GivenSchedule, options: SimulationOptions, description: Description
+    spec: RunSpec, schedule: GivenSchedule, options: SimulationOptions, description: Description, is_campaign: bool
 ) -> tuple[RunSpec, list[str]]:
     """Return the spec with the schedule's steps, and notes for the user. options: as the user gave them."""
     reader = StepReader(schedule.source)
@@ -59,5 +59,6 @@ def with_procedure(
     notes = [f"to edit this procedure, copy {schedule.source}"] if schedule.is_example else []
     if reader.not_modelled:
         notes.append(f"{schedule.source}: not modelled, so not tested: {', '.join(reader.not_modelled)}")
-    duration_us = options.duration or own_duration_us(schedule.data, schedule.source) or 0
-    return replace(spec, procedure=procedure, duration_us=duration_us), notes
+    return replace(
+        spec, procedure=replace(procedure, varies_starts=is_campaign), duration_us=options.duration or 0
+    ), notes

@@ -26,6 +26,7 @@ from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.simulation.own_workload import with_own_operations, with_workload_file
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
+from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
@@ -42,7 +43,6 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
-from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
@@ -138,7 +138,7 @@ def build_spec(
     lists_preconditions: the caller prints unmet preconditions; otherwise one that blocks the migration is an error.
     prints_notes: False if the caller shows `RunOptions.notes` itself.
     any_release: the caller takes releases that the model does not have, and applies the release itself.
-    is_campaign: each seed adds a fault to a procedure.
+    is_campaign: each seed adds a fault to a procedure, and chooses how long its nodes take to start.
     is_single_run: a written schedule tests a named release as released, unless an option says otherwise.
     description: the cluster, if the caller has read it.
     Raises InputError for invalid or contradictory options.
@@ -159,16 +159,17 @@ def build_spec(
     if any_release:
         options = replace(options, kafka_version=None)
     spec = _spec(seed, mode, options, configuration, schedule)
-    if description is not None and not has_steps:
+    if description is not None:
         _check_static_quorum(spec, description)
     differences: list[str] = []
     if schedule is not None and has_steps:
-        spec, differences = with_procedure(spec, schedule, typed, configuration.description)
+        spec, differences = with_procedure(spec, schedule, typed, configuration.description, is_campaign)
         if is_campaign:
             kinds_around_steps(typed.faults)  # only to raise InputError
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
-    elif schedule is not None:
-        spec, differences = _with_schedule(spec, schedule, options, has_seed)
+    if schedule is not None:
+        spec, remarks = _with_schedule(spec, schedule, options, has_seed)
+        differences += remarks
     spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
     differences += remarks
     spec = _with_transaction_version(spec, options.transaction_version)
@@ -343,7 +344,7 @@ def _with_schedule(
         if spec.with_release(options.kafka_version) != spec:
             notes.append(another_run(source, "--kafka-version"))
         return spec, notes
-    if any(fault.is_generated for fault in schedule.faults) and not own_fields(data):
+    if any(fault.is_generated for fault in schedule.faults) and not own_fields(data) and spec.procedure is None:
         # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
         generating = replace(spec, faults=None, duration_us=options.duration or 0, draws_cluster=not describes)
         generating = _with_transaction_version(generating, version).with_release(options.kafka_version)

@@ -11,6 +11,7 @@ from fencepost.checkers.core.claims import checks_by_rule
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.procedures.base_checker import ProcedureChecker
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.results import Campaign
@@ -56,8 +57,12 @@ def possible_faults(campaign: Campaign) -> tuple[str, ...]:
 
 def untested(campaign: Campaign) -> Untested:
     """Return what a campaign on the model has not tested."""
-    target = HistorySource.SIMULATION if campaign.config.spec.procedure is None else HistorySource.PROCEDURE
-    checkers = [checker for checker in CHECKERS if target in checker.targets and checker not in _OF_PROGRAMS]
+    checkers = [
+        checker
+        for checker in CHECKERS
+        if HistorySource.SIMULATION in checker.targets and checker not in _OF_PROGRAMS
+        if campaign.config.spec.procedure is not None or not issubclass(checker, ProcedureChecker)
+    ]
     rules = {rule.name for checker in checkers for rule in checker.rules if campaign.config.spec.mode in rule.modes}
     checks = checks_by_rule(campaign.conclusion().claims)
     ran = {counted.partition(" ")[0] for counted in campaign.coverage.operations}

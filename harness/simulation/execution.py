@@ -2,6 +2,7 @@
 
 The spec describes the run, and the nemesis injects its faults. The phases are: faults under load, the heal, which ends
 them, a period of recovery, and the clients' final reads. These begin early if the cluster has recovered early.
+An operator's steps are one more input of the first phase, which then ends when they are done.
 
 The phases are scheduled in virtual time, so a run can be stopped and inspected at any moment.
 """
@@ -9,9 +10,11 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from typing import Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.early_heal import with_earlier_heal
 from fencepost.harness.simulation.generated_cluster import given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
@@ -19,6 +22,9 @@ from fencepost.harness.simulation.operations.reading import workload_in_header
 from fencepost.harness.simulation.own_workload import with_own_operations
 from fencepost.harness.simulation.plugin_use import PluginTargets, check_plugins, plugins_in_header
 from fencepost.harness.simulation.plugins.plugin import changes_in, running
+from fencepost.harness.simulation.procedures.nemesis import RunNemesis
+from fencepost.harness.simulation.procedures.progress import ProcedureProgress
+from fencepost.harness.simulation.procedures.setup import node_config, procedure_in_header, slowest_recovery_us
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
@@ -30,7 +36,14 @@ from fencepost.harness.simulation.spec import (
 )
 from fencepost.harness.simulation.spec_checks import reports_rebalances
 from fencepost.harness.simulation.spec_validation import in_stored_form
-from fencepost.harness.simulation.timing import FINAL_ROUNDS, latencies, phases, recovery_us, tiering_us
+from fencepost.harness.simulation.timing import (
+    FINAL_ROUNDS,
+    Phases,
+    latencies,
+    phases,
+    recovery_period_us,
+    tiering_us,
+)
 from fencepost.harness.simulation.workload import (
     brought_forward,
     services_us,
@@ -48,7 +61,10 @@ from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
-from fencepost.model.migration.migration_cluster import MigrationCluster
+from fencepost.model.migration.mixed_cluster import MixedCluster
+from fencepost.model.procedures.hosts import Hosts
+from fencepost.model.procedures.migration_cluster import MigrationCluster
+from fencepost.model.procedures.operator import Operator
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.injector import Injector
@@ -77,6 +93,8 @@ def make_cluster(
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
         return ZkCluster(setup, config.zookeeper, config.consumer)
+    if spec.mode == "migration" and spec.procedure is not None:
+        return MixedCluster(setup, config.zookeeper, config.consumer)
     if spec.mode == "migration":
         return MigrationCluster(setup, config.zookeeper, config.consumer, spec.duration_us)
     return KRaftCluster(setup)
@@ -99,33 +117,45 @@ class Execution:
 
     is_one_of_many: the run is part of a campaign, so any other run may inject the kinds of fault that --faults names.
     counts_refusals: count in `refusals` how often each fencing check refuses something.
+    acts: if set, it counts how often the code of each bug or flaw makes a difference.
     """
 
-    def __init__(self, spec: RunSpec, is_one_of_many: bool = False, counts_refusals: bool = False) -> None:
+    def __init__(
+        self,
+        spec: RunSpec,
+        is_one_of_many: bool = False,
+        counts_refusals: bool = False,
+        acts: Counter[type] | None = None,
+    ) -> None:
         # `draw_from` is the value of --faults. A run that never injects a kind which it names cannot be valid.
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
         spec = with_required_quorum(with_generated_cluster(in_stored_form(with_own_operations(spec), "the spec")))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
-        #: The start of the final reads, and the next check whether they can start earlier. The first check waits until
-        #: groups have had time to remove their dead members.
-        self._final_us = self.phases.final_us
-        self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        self.spec = complete(spec, config, self.phases)
+        self._recovery_us = slowest_recovery_us(spec, config)
+        #: A procedure can give nodes longer timeouts than those for which the workload was made.
+        self._slower_us = sum(self._recovery_us.values()) - recovery_period_us(spec.mode, config)
+        self._plan_recovery(self.phases.heal_us, self._slower_us)
         self._tiering_us = tiering_us(config)
         self._ends_early = config.kafka.takes_shortcuts
         #: How often the clients have been given the time for their final reads. Late ones get it again.
         self._final_rounds = 1
         #: The longest gap between two operations that are moved forward after an early recovery.
         self._pause_us = config.client.session_timeout_us // 3
-        self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
         self.refusals = Counter[str]()
-        self.cluster = self._new_cluster(spec, config, self.refusals if counts_refusals else None)
+        self.cluster = self._new_cluster(spec, config, self.refusals if counts_refusals else None, acts)
+        self.operator = self.cluster.operator if isinstance(self.cluster, MigrationCluster) else None
+        if self.spec.procedure is not None:
+            self.operator = Operator(
+                Hosts(self.cluster, spec.mode, self.spec.procedure, partial(node_config, spec, config))
+            )
         self.cluster.simulation.shared(Placement).pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer
-        is_generated = spec.faults is None and not is_one_of_many
+        is_generated = spec.faults is None and spec.procedure is None and not is_one_of_many
         self.header = self._header(config, named if is_generated else [])
         self.finished = False
         self._load_clients()
@@ -138,24 +168,61 @@ class Execution:
             self.cluster.start()
         self.injector.start()
         self._last_fault_sequence = self.cluster.simulation.scheduler.sequence
-        self._schedule_heal()
         #: When the load ends, generated operations that were due before this time are dropped. Hand-written ones are
         #: kept.
         self._stale_us = 0
+        self._steps: ProcedureProgress | None = None
+        if self.operator is not None:
+            self.operator.nemesis = RunNemesis(self.cluster, self.injector)
+            if spec.procedure is not None:
+                self._steps = ProcedureProgress(self.spec, self.operator, self.injector, self.phases, self._heal)
+        self.cluster.schedule(self.phases.heal_us, self._heal)
+        if self._steps is None:
+            self._schedule_end_of_load()
+
+    def _new_cluster(
+        self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None, acts: Counter[type] | None
+    ) -> SimulatedCluster:
+        """Build the simulated cluster. A run on real brokers overrides this."""
+        return make_cluster(spec, config, self.recorder, refusals, acts)
+
+    def _plan_recovery(self, heal_us: int, longer_us: int = 0) -> None:
+        """Move the heal and all later phases to this time, and make the recovery period longer."""
+        times, later_us = self.phases, heal_us - self.phases.heal_us + longer_us
+        self.phases = Phases(times.faults_us, heal_us, times.final_us + later_us, times.end_us + later_us)
+        #: The start of the final reads, and the next check whether they can start earlier. The first check waits until
+        #: groups have had time to remove their dead members.
+        self._final_us = self.phases.final_us
+        self._next_check_us = heal_us + self._recovery_us["groups"]
+
+    def _heal(self) -> None:
+        if self.injector.is_healed:
+            return
+        if self._steps is not None:
+            now_us, planned_us = self.cluster.now_us, self.phases.heal_us
+            self._plan_recovery(now_us)
+            self._next_check_us = max(self._next_check_us, now_us + self._recovery_us["brokers"])
+            for client in self.cluster.clients if now_us < planned_us or self._slower_us else ():
+                client.reload(with_earlier_heal(client.remaining, planned_us, now_us, self._slower_us))
+            self._schedule_end_of_load()
+        self.injector.heal(self.phases.final_us - self.phases.heal_us, self._retired)
+
+    @property
+    def _retired(self) -> list[int]:
+        """The nodes that a procedure has left stopped."""
+        return self.operator.hosts.retired if self.operator and self._steps else []
+
+    def _schedule_end_of_load(self) -> None:
         # A generated workload goes on with ordinary "load" after the heal, until it tests each service once.
         if any(operation.quiet == "load" for operation in self.spec.operations):
             self._stale_us = self.phases.heal_us
-            self.cluster.schedule(services_us(self.phases), self._end_load)
-
-    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
-        return make_cluster(spec, config, self.recorder, refusals)
-
-    def _schedule_heal(self) -> None:
-        self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
+            self.cluster.schedule(services_us(self.phases) - self.cluster.now_us, self._end_load)
 
     def _finish(self) -> None:
         self.finished = True
         self._note_totals()
+        if self._steps is not None:
+            self._steps.record_end()
         self.cluster.observe_derived_state()
         self.recorder.fault(self.cluster.now_us, "quiet-end", None, self.cluster.describe())
 
@@ -188,7 +255,9 @@ class Execution:
             return
         cluster = self.cluster
         while cluster.now_us < min(time_us, self._final_us) and not self.is_over:
-            cluster.run_until(min(time_us, self._final_us, self._next_check_us))
+            # The last step can bring the heal forward, and with it the first check.
+            soonest_us = cluster.now_us + self._recovery_us["groups"] if self._steps else time_us
+            cluster.run_until(min(time_us, soonest_us, self._final_us, self._next_check_us))
             if cluster.now_us == self._next_check_us and not self.is_over:
                 self._check_recovery()
         self._run_final_reads(time_us)
@@ -238,7 +307,7 @@ class Execution:
         self._next_check_us = now_us + _RECOVERY_CHECK_US
         state = cluster.describe()
         # `outside` has the nodes that a fault has removed for good.
-        if not has_recovered(state, self.injector.outside()):
+        if not has_recovered(state, [*self.injector.outside(), *self._retired]):
             return
         # The consumers that track their partitions must also agree with their coordinators.
         members = [member for client in clients for member in client.listening_members()]
@@ -262,6 +331,10 @@ class Execution:
     def with_progress(self, watch: ProgressListener, until_us: int | None = None) -> Self:
         """Report progress from now on, in virtual seconds up to `until_us` or the end. Return self."""
         if watch is NO_PROGRESS:
+            return self
+        if (steps := self._steps) is not None:
+            watch.begin("simulating", "steps", len(self.header.steps))
+            self.recorder.subscribe(lambda _: watch.at(steps.done))
             return self
         watch.begin("simulating", "virtual seconds", (until_us or self.phases.final_us) / 1_000_000)
         self.recorder.subscribe(lambda event: watch.at(event.time_us / 1_000_000))
@@ -308,7 +381,7 @@ class Execution:
             consumer_config=config.consumer_properties,
             producer_properties={"acks": config.producer.acks} if given_producer_properties(spec) else {},
             excuses=spec.excuses,
-            recovery_us=recovery_us(spec.mode, config),
+            recovery_us=self._recovery_us,
             times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
             retries_without_idempotence=any(map(_retries, spec.operations)),
             transactions=uses_transactions(spec),
@@ -325,6 +398,8 @@ class Execution:
             forced_in_header(spec.schedule),
         ):
             header.update(part)
+        if spec.procedure is not None:
+            header.update(procedure_in_header(spec, header))
         if spec.user_rules:
             header.user_rules = [rule.to_data() for rule in spec.user_rules]
         return header

@@ -24,6 +24,8 @@ from fencepost.harness.simulation.generated_cluster import GENERATED, expires_of
 from fencepost.harness.simulation.group_workload import with_lasting_members, with_member_lives
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.plugin_use import generate_plugin_faults
+from fencepost.harness.simulation.procedures.faults import fault_around_step
+from fencepost.harness.simulation.procedures.workload import one_period_of, with_repeated_workload
 from fencepost.harness.simulation.quiet_workload import falling_quiet
 from fencepost.harness.simulation.share_workload import SHARE_GROUPS, ShareOperations
 from fencepost.harness.simulation.spec import (
@@ -36,7 +38,7 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
 )
 from fencepost.harness.simulation.tiered_workload import TieredOperations
-from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.timing import Phases, phases
 from fencepost.harness.simulation.transactions_workload import PIPELINE, with_transactions
 from fencepost.harness.simulation.workload import (
     GROUPS,
@@ -84,7 +86,10 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     times: when the first fault may begin (`faults_us`), and when all faults end (`heal_us`).
     """
     faults, generated = spec.faults, []
-    if faults is None:
+    if spec.procedure is not None:
+        faults = [*(faults or ()), *schedule_data([fault_around_step(spec)] if spec.draws_step_fault else [])]
+        spec = replace(spec, faults=faults, draws_step_fault=False)
+    elif faults is None:
         kinds = spec.draw_from  # the value of --faults
         if kinds == ALL and config.kafka.log_directories > 1:
             # `all` leaves this kind out, because it is for brokers with several log directories.
@@ -106,7 +111,11 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
         numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
         faults = schedule_data([*generated, *numbered])
-    if spec.workload is None:
+    if spec.workload is None and spec.procedure is not None:
+        short = one_period_of(spec)
+        period = phases(spec.mode, short.duration_us, config, spec.shape)
+        spec = with_repeated_workload(spec, _generated_workload(short, config, period, []), config, period)
+    elif spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
     return replace(spec, faults=faults, draws_cluster=False, workload_kind="")

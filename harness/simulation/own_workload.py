@@ -62,4 +62,6 @@ def _with_written(spec: RunSpec, written: Any, where: str) -> RunSpec:
     created_us = creation_us(operations, spec)
     operations.sort(key=lambda operation: operation.at_us)
     operations = [operation | Op(at_us=max(operation.at_us, created_us + len(topics))) for operation in operations]
+    if spec.procedure is not None:  # A stored run may have repeated its former workload.
+        spec = replace(spec, procedure=replace(spec.procedure, load_period_us=0))
     return spec.with_operations(framed_from(created_us, operations, topics, spec.with_operations(operations)))

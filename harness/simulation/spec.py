@@ -363,7 +363,7 @@ def with_required_quorum(spec: RunSpec) -> RunSpec:
 
     An explicit setting of the user is kept.
     """
-    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties or spec.procedure is not None:
+    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
         return spec
     generated = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
     if not any(has_trait(name.strip(), Trait.CHANGES_VOTERS) for name in generated) and not _loses_majority(spec):
@@ -377,7 +377,7 @@ def _loses_majority(spec: RunSpec) -> bool:
     A static quorum would not lose them, because a controller with an empty disk votes again. A stored spec, which has
     a workload, and a cluster from the user's files keep the quorum that they have.
     """
-    if spec.workload is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
+    if spec.workload is not None or spec.procedure is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
         return False
     targets = [fault.target for fault in spec.schedule if has_trait(fault.kind, Trait.WIPES_DISK) and fault.asked]
     # A target names a node by its id, or by a role such as the active controller.

@@ -18,10 +18,10 @@ from fencepost.harness.simulation.json_fields import (
     whole_numbers,
 )
 from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.procedures.reading import stored_procedure
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
-from fencepost.harness.simulation.step_reading import stored_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.user_rule import UserRule
@@ -78,6 +78,8 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         procedure=None if procedure is None else stored_procedure(procedure, where),
     )
     reader.finish()
+    if procedure is not None and "load_period_us" not in procedure and spec.workload == []:
+        spec = replace(spec, workload=None)  # Release 0.5.0 did not store the operations of a procedure.
     # Expand hand-written short forms, such as "at": "2s".
     spec = in_stored_form(spec, where)
     check_spec(spec, where)

@@ -11,6 +11,7 @@ from typing import Any
 from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.own_workload import with_own_operations
 from fencepost.harness.simulation.plugins.faults import expanded
+from fencepost.harness.simulation.procedures.validation import all_settings, check_procedure
 from fencepost.harness.simulation.spec import (
     MIN_DURATION_US,
     ON_ZOOKEEPER,
@@ -20,7 +21,6 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
 )
 from fencepost.harness.simulation.spec_checks import check_assignments, check_groups, check_racks, check_shape
-from fencepost.harness.simulation.step_validation import all_settings, check_procedure
 from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS

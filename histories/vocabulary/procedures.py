@@ -1,8 +1,8 @@
-"""The marks of an operator's procedure."""
+"""What an operator does to a cluster, and sees of it."""
 
 from collections.abc import Mapping, Sequence
 
-from fencepost.histories.vocabulary.declaration import Declared, Section
+from fencepost.histories.vocabulary.declaration import Declared, Observation, Section
 
 
 class StepBegan(Declared, f="step-began", section=Section.MARKS):
@@ -10,6 +10,16 @@ class StepBegan(Declared, f="step-began", section=Section.MARKS):
 
     step: int
     action: str
+
+    @property
+    def verb(self) -> str:
+        """The step's field `do`, with which `action` begins."""
+        return self.action.partition(" ")[0]
+
+    @property
+    def words(self) -> str:
+        """The step in a message, such as "step 2 (restart 101)"."""
+        return f"step {self.step} ({self.action})"
 
 
 class ClusterHealth(Declared, f="cluster-health", section=Section.MARKS):
@@ -41,3 +51,46 @@ class ProcedureEnded(Declared, f="procedure-ended", section=Section.MARKS):
     known_topics: Mapping[str, Sequence[str]]
     started: Sequence[int]
     stopped: Sequence[int]
+
+
+class NodeConfigured(Observation, f="node-configured", section=Section.PROCESSES):
+    """In a procedure, a process is about to start with its own file.
+
+    `roles` has `broker`, `controller` or `zookeeper`. `voters` is its list of the static quorum's voters or of the
+    ensemble's servers. `cluster` differs between nodes that have another cluster id or chroot. `properties` and
+    `timing` have the values in which its file differs from the header's fields of those names.
+    """
+
+    roles: Sequence[str]
+    voters: Sequence[int]
+    cluster: str
+    properties: Mapping[str, str]
+    timing: Mapping[str, int | None]
+
+
+class DiskFormatted(Observation, f="disk-formatted", section=Section.PROCESSES):
+    """An operator formatted a controller's disk with its own `initial_voters`, which begins another metadata log."""
+
+    initial_voters: Sequence[int]
+
+
+class StopRequested(Observation, f="stop-requested", section=Section.PROCESSES):
+    """A step of a procedure sent SIGTERM to a node."""
+
+
+class DiskCopied(Observation, f="disk-copied", section=Section.PROCESSES):
+    """An operator made a backup of a node's disk."""
+
+
+class DiskRestored(Observation, f="disk-restored", section=Section.PROCESSES):
+    """An operator put `files` of the last backup of the node `source` on a disk. `disk-lost` has what they replace."""
+
+    source: int
+    files: Sequence[str]
+
+
+class MetadataLogAbandoned(Declared, f="metadata-log-abandoned", section=Section.MARKS):
+    """In a migration, the last copy of the controllers' log was deleted while ZooKeeper had the metadata.
+
+    The next quorum begins a new log, with new offsets and epochs.
+    """

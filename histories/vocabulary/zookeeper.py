@@ -184,6 +184,10 @@ class MigrationClaimed(Observation, f="migration-claimed", section=Section.MIGRA
     controller_epoch: Epoch
 
 
+class MigrationReleased(Observation, f="migration-released", section=Section.MIGRATION):
+    """The ensemble committed the deletion of the quorum's /controller, which rolls a migration back."""
+
+
 class MigrationWritten(Observation, f="migration-written", section=Section.MIGRATION):
     """The controller wrote metadata to ZooKeeper.
 

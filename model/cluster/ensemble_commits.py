@@ -11,6 +11,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.zk_client.offset_znodes import NO_OFFSET
 from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, partition_of
+from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
 from fencepost.model.zookeeper import transactions as txns
 from fencepost.model.zookeeper.checksums import checksum
@@ -21,21 +22,28 @@ class EnsembleCommits:
 
     def __init__(self, node: Node) -> None:
         self._metadata = ClusterMetadata(node)
+        #: Whether a KRaft controller holds /controller.
+        self.is_claimed = False
 
     def on_committed(self, node: Node, transaction: txns.Transaction) -> None:
         """Record the transaction, unless another server has already reported it."""
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
             self._metadata.apply(transaction)
-            znodes = {change.path: _checksum_after(change) for change in changes_of(transaction.body)}
-            node.observe("zk-committed", value={"zxid": transaction.zxid, "znodes": znodes})
+            checksums = {change.path: _checksum_after(change) for change in changes_of(transaction.body)}
+            node.observe("zk-committed", value={"zxid": transaction.zxid, "znodes": checksums})
+            was_claimed = self.is_claimed
             for change in changes_of(transaction.body):
+                if change.path == znodes.CONTROLLER:
+                    self.is_claimed = not isinstance(change, txns.DeleteTxn) and change.data.kraft_controller_epoch >= 0
                 if isinstance(change, txns.DeleteTxn):
                     _observe_owner(node, change.path, None, transaction)
                 else:
                     _observe_offset(node, change, transaction)
                     if isinstance(change, txns.CreateTxn):
                         _observe_owner(node, change.path, change.data, transaction)
+            if was_claimed and not self.is_claimed:
+                node.observe("migration-released")
 
 
 def changes_of(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn]:

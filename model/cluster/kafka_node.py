@@ -53,7 +53,7 @@ class KafkaNode(Node):
     def take_over_host(self, former: Node) -> None:
         super().take_over_host(former)
         if isinstance(former, KafkaNode):
-            self._directories = former._directories
+            self._directories, self.address = former._directories, former.address
 
     def on_start(self) -> None:
         """Build the components from disk and start them."""

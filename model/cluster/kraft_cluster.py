@@ -37,7 +37,7 @@ class KRaftCluster(SimulatedCluster):
         self.controllers = setup.shape.controller_ids()
         #: The controllers in the properties files. The list grows if the quorum is dynamic.
         self._configured: Sequence[int] = list(self.controllers) if setup.config.quorum_dynamic else self.controllers
-        world = self.simulation, self.network, self.config, self._composer, self._configured
+        world = self.simulation, self.network, self.config, self.composer, self._configured
         self.nodes: dict[int, KafkaNode] = {
             node_id: KafkaNode(node_id, *world, node_id in self.controllers, node_id in self.brokers)
             for node_id in sorted({*self.controllers, *self.brokers})
@@ -59,7 +59,7 @@ class KRaftCluster(SimulatedCluster):
 
     def make_broker(self, node_id: int) -> KafkaNode:
         self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._configured, False, True
+            node_id, self.simulation, self.network, self.config, self.composer, self._configured, False, True
         )
         return self.nodes[node_id]
 
@@ -85,10 +85,9 @@ class KRaftCluster(SimulatedCluster):
         self._configured.append(node_id)
         self.controllers = tuple(self._configured)
         self.servers[node_id] = self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._configured, True, False
+            node_id, self.simulation, self.network, self.config, self.composer, self._configured, True, False
         )
-        self.node(node_id).start()
-        return node_id
+        return self._start_new(node_id)
 
     def move_controller(self, node_id: int) -> None:
         node = self.nodes[node_id]

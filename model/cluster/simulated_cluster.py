@@ -27,6 +27,9 @@ from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.placement import Placement
 
+#: The observations that only a run with an operator's steps makes.
+OF_PROCEDURES = ("node-configured", "stop-requested", "disk-formatted", "disk-copied", "disk-restored")
+
 
 class ClusterSetup(NamedTuple):
     """What a cluster of any mode is built from. The composer adds the run's known bugs."""
@@ -59,7 +62,7 @@ class SimulatedCluster(DiskFaults):
         seed, shape, config, client_config, latencies, composer, recorder = setup
         self.shape = shape
         self.config = config
-        self._composer = composer
+        self.composer = composer
         #: How often each method of a plugin's change has run, by "Class.method".
         self.calls_of_changes = composer.calls
         self.simulation = Simulation(seed, latencies, recorder, config.takes_shortcuts)
@@ -79,6 +82,8 @@ class SimulatedCluster(DiskFaults):
         self.dependency_faults: Any = None
         self._addresses: dict[int, str] = {}
         self._operators: ClientNode | None = None
+        #: Is called with the id of a server that a fault adds, before that starts.
+        self.on_new_server: Callable[[int], None] | None = None
         self.clients: list[ClientNode] = [
             self.make_client(index, node_id, client_config) for index, node_id in enumerate(self.client_ids)
         ]
@@ -271,8 +276,20 @@ class SimulatedCluster(DiskFaults):
         self.simulation.shared(Placement).add_broker(node_id, self.brokers)
         self.servers[node_id] = self.make_broker(node_id)
         self.brokers = (*self.brokers, node_id)
+        return self._start_new(node_id)
+
+    def _start_new(self, node_id: int) -> int:
+        if self.on_new_server is not None:
+            self.on_new_server(node_id)
         self.node(node_id).start()
         return node_id
+
+    def set_brokers(self, brokers: tuple[int, ...]) -> None:
+        """Change which servers are brokers, also in the bootstrap servers of all clients."""
+        if brokers and brokers != self.brokers:
+            for client in (*self.clients, *filter(None, [self._operators])):
+                client.bootstrap = brokers
+        self.brokers = brokers
 
     def put_server(self, node: Node) -> None:
         """Make a process the server of its host."""
@@ -315,8 +332,8 @@ class SimulatedCluster(DiskFaults):
         """Queue an admin operation on the operator client, which no fault hits. It runs one operation at a time."""
         if self._operators is None:
             host = max(self.network.nodes) + 1, "operators", self.simulation, self.network
-            config = self.clients[0].config
-            self._operators = ClientNode(*host, OPERATORS_PROCESS, config, self.brokers, self.recorder, 1)
+            config, brokers = self.clients[0].config, self.brokers or self.clients[0].bootstrap
+            self._operators = ClientNode(*host, OPERATORS_PROCESS, config, brokers, self.recorder, 1)
             self._operators.controller_addresses = self._addresses
             self._operators.administrator = self.config.administrator
             self._operators.start()
@@ -387,7 +404,9 @@ class SimulatedCluster(DiskFaults):
     def observations(cls) -> list[str]:
         """Return the observations that this mode can record (see `fencepost.histories.vocabulary`)."""
         return sorted(
-            name for name in OBSERVATIONS if name not in cls.ABSENT_OBSERVATIONS and not name.startswith("app-")
+            name
+            for name in OBSERVATIONS
+            if name not in (*cls.ABSENT_OBSERVATIONS, *OF_PROCEDURES) and not name.startswith("app-")
         )
 
     def header(self) -> Header:

@@ -36,7 +36,7 @@ class ZkCluster(SimulatedCluster):
         super().__init__(setup)
         self.zookeepers = setup.shape.zookeeper_ids()
         self.ensemble: dict[int, ZooKeeperServer] = {
-            node_id: ZooKeeperServer(node_id, self.simulation, self.network, zookeeper, self._composer, self.zookeepers)
+            node_id: ZooKeeperServer(node_id, self.simulation, self.network, zookeeper, self.composer, self.zookeepers)
             for node_id in self.zookeepers
         }
         self._commits = EnsembleCommits(self.ensemble[self.zookeepers[0]])
@@ -80,7 +80,7 @@ class ZkCluster(SimulatedCluster):
 
     def make_broker(self, node_id: int) -> Node:
         self.nodes[node_id] = ZkKafkaNode(
-            node_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers
+            node_id, self.simulation, self.network, self.config, self._zookeeper, self.composer, self.zookeepers
         )
         return self.nodes[node_id]
 

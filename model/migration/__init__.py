@@ -9,7 +9,7 @@
    (`migration_zk`), and sent to the ZooKeeper-mode brokers in the old control requests (`propagator`).
 5. Each broker restarts in KRaft mode. Then the controllers restart without the migration, which cannot be undone.
 
-`operator` performs these steps.
+The operator of `fencepost.model.procedures` performs these steps.
 
 The *claim* is the write with which a KRaft controller takes over /controller and raises /controller_epoch. The *copy*
 is the metadata of step 3. A *hybrid* broker runs in ZooKeeper mode and is also registered with the quorum.

@@ -115,4 +115,4 @@ class MigrationControllerNode(KafkaNode):
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
         migration = {} if self.driver is None else {"migration": self.driver.describe()}
-        return {**super().describe(), **migration, "removed": self.is_removed}
+        return {**super().describe(), **migration}

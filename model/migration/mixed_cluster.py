@@ -12,7 +12,6 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.migration.controller import FencedMayBeReplaced, MigratingController
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.guarded_admin import GUARDED
-from fencepost.model.migration.hybrid_broker import HybridKafkaNode
 from fencepost.model.migration.hybrid_requests import RolledBackRequests
 from fencepost.model.raft.metadata_log import LOG_FILE
 from fencepost.model.zk_broker.control_requests import ControlRequests
@@ -56,19 +55,6 @@ class MixedCluster(ZkCluster):
 
     # --- what the operator does -----------------------------------------------------------------------------------
 
-    def mode_of(self, broker_id: int) -> str:
-        """Return the mode that the broker's host is configured for."""
-        if broker_id in self.quorum:
-            return KRAFT
-        return HYBRID if isinstance(self.nodes[broker_id], HybridKafkaNode) else ZOOKEEPER
-
-    def set_up(self, broker_id: int, mode: str) -> None:
-        """Reconfigure a stopped broker's host for another mode."""
-        former = self.servers[broker_id]
-        node = self._make(broker_id, mode)
-        self.put_server(node)
-        node.take_over_host(former)
-
     def put_server(self, node: Node) -> None:
         self.nodes.pop(node.node_id, None)
         self.quorum.pop(node.node_id, None)
@@ -79,23 +65,14 @@ class MixedCluster(ZkCluster):
             self.migration_controllers[node.node_id] = node
 
     def make_broker(self, node_id: int) -> Node:
-        return self._make(node_id, ZOOKEEPER)
+        host = node_id, self.simulation, self.network, self.config, self._zookeeper
+        self.nodes[node_id] = ZkKafkaNode(*host, self.composer.with_variants(GUARDED), self.zookeepers)
+        return self.nodes[node_id]
 
-    def _make(self, broker_id: int, mode: str) -> Node:
-        host = broker_id, self.simulation, self.network, self.config
-        if mode == KRAFT:
-            self.quorum[broker_id] = KafkaNode(*host, self._composer, self.controllers, False, True)
-            return self.quorum[broker_id]
-        if mode == HYBRID:
-            self.nodes[broker_id] = HybridKafkaNode(
-                *host, self._zookeeper, self._composer, self.zookeepers, self.controllers
-            )
-        else:
-            has_left = broker_id in self.servers
-            variants = ROLLED_BACK if has_left else GUARDED
-            composer = self._composer.with_variants(variants)
-            self.nodes[broker_id] = ZkKafkaNode(*host, self._zookeeper, composer, self.zookeepers)
-        return self.nodes[broker_id]
+    @property
+    def is_claimed_by_quorum(self) -> bool:
+        """Whether a KRaft controller holds /controller, by what the ensemble has committed."""
+        return self._commits.is_claimed
 
     def session_of(self, node_id: int) -> int | None:
         """Return a server's ZooKeeper session id, or None. A KRaft controller has one while it has a driver."""

@@ -10,29 +10,27 @@ it deletes /controller, so that the brokers elect a controller, and finally /mig
 Kafka 3.9's manual lets the controllers stop in any order, which can lose the last ISR changes.
 """
 
-from fencepost.model.cluster.actions import Actions
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import MixedCluster
-from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
+from fencepost.model.protocol.zookeeper import SetDataOp
 from fencepost.model.raft.core import ElectionState
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import DataTree
 
 
 class QuorumRemoval:
-    """One rollback. Each public step advances as far as it can, and returns whether it is finished."""
+    """One rollback."""
 
     def __init__(self, cluster: MixedCluster) -> None:
         self._cluster = cluster
         #: The controller that stops last.
         self._last: int | None = None
-        self._actions = Actions(cluster)
 
     # --- the controllers ----------------------------------------------------------------------------------------------
 
     def end_controllers(self) -> bool:
-        """Stop all controllers permanently."""
+        """Stop all controllers permanently. Advance as far as possible, and return whether that is done."""
         controllers = self._cluster.migration_controllers
         if all(node.is_removed for node in controllers.values()):
             return True
@@ -67,23 +65,6 @@ class QuorumRemoval:
                 self._cluster.start_node(node.node_id)
 
     # --- the znodes ---------------------------------------------------------------------------------------------------
-
-    def delete_znodes(self) -> bool:
-        """Raise /controller_epoch and delete /controller if the quorum holds it, then delete /migration.
-
-        Each write is sent once to each leader of the ensemble.
-        """
-        for server in self._cluster.ensemble.values():
-            if not server.is_leading or server.peer is None:
-                continue
-            owner = server.peer.tree.get(znodes.CONTROLLER)
-            is_claimed = owner is not None and owner.data.kraft_controller_epoch >= 0
-            path = znodes.CONTROLLER if is_claimed else znodes.MIGRATION
-            if server.peer.tree.get(path) is None:
-                return True
-            raised = self.raised_epoch(server.peer.tree) if is_claimed and self.must_compare_epochs() else None
-            self._actions.write_znode(server, raised or DeleteOp(path))
-        return False
 
     def must_compare_epochs(self) -> bool:
         """Whether the operator follows the manual as corrected by KAFKA-20488."""

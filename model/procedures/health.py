@@ -3,11 +3,11 @@
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.model.cluster.actions import are_isrs_complete, is_up
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import DUAL_WRITE
+from fencepost.model.procedures.actions import are_isrs_complete, is_up
 from fencepost.model.procedures.hosts import Hosts
 from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.settings import ROLES, SERVERS, VOTERS, listed_ids

@@ -1,19 +1,18 @@
-"""The hosts of a procedure: each has its own file, its disk, and the process that these two make."""
+"""The hosts that an operator works on: each has its own file, its disk, and the process that these two make."""
 
 from collections.abc import Callable, Sequence
 from copy import deepcopy
-from dataclasses import replace
+from dataclasses import fields, replace
+from typing import Any
 
 from fencepost.histories.modes import Mode
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
-from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.disk import DurableFile
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.guarded_admin import GUARDED
-from fencepost.model.migration.mixed_cluster import MIGRATING, ROLLED_BACK
+from fencepost.model.migration.mixed_cluster import MIGRATING, ROLLED_BACK, MixedCluster
 from fencepost.model.procedures import nodes as processes
 from fencepost.model.procedures.identity import is_among
 from fencepost.model.procedures.nodes import VARIANTS, ConfiguredNode
@@ -26,12 +25,14 @@ from fencepost.model.procedures.settings import (
     SERVER_LISTS,
     SERVERS,
     VOTERS,
+    NodeConfig,
     NodeSettings,
     first_settings,
     listed_ids,
     settings_of_new,
 )
 from fencepost.model.procedures.steps import Changes, Files, Procedure, Role
+from fencepost.model.raft.metadata_log import LOG_FILE
 from fencepost.model.raft.voters import formatted
 
 
@@ -46,11 +47,11 @@ class Hosts:
         cluster: SimulatedCluster,
         mode: Mode,
         procedure: Procedure,
-        composer: Composer,
-        config_of: Callable[[NodeSettings], EffectiveConfig],
+        config_of: Callable[[NodeSettings], NodeConfig],
     ) -> None:
-        self.cluster, self._mode, self._procedure = cluster, mode, procedure
-        self._composer, self._config_of = composer.with_variants(VARIANTS), config_of
+        self.cluster, self._mode, self.procedure = cluster, mode, procedure
+        self._composer = cluster.composer.with_variants(VARIANTS) if procedure.changes_hosts else cluster.composer
+        self.config_of = config_of
         self.nodes: dict[int, ConfiguredNode] = {}
         #: What the name of all controllers resolves to. Running nodes see its changes.
         self._controllers: list[int] = []
@@ -61,12 +62,27 @@ class Hosts:
             node.proposed_cluster_id = procedure.cluster_id
             node.is_enabled = mode != "migration" or not settings.is_controller
         self._update_roles()
+        cluster.on_new_server = self.adopt
+
+    @property
+    def retired(self) -> list[int]:
+        """The servers that the operator has stopped or removed, or has not started."""
+        return [node_id for node_id, node in self.cluster.servers.items() if not node.is_enabled]
+
+    def adopt(self, node_id: int, changes: Changes | None = None) -> None:
+        """Give a file to a server that a fault has added."""
+        role = Role.BROKER if node_id in self.cluster.brokers else Role.CONTROLLER
+        self._install(node_id, self._settings_of_new(role).changed(changes or {})).is_enabled = True
+        self._update_roles()
+
+    def _settings_of_new(self, role: Role) -> NodeSettings:
+        current = {node_id: node.settings for node_id, node in self.nodes.items()}
+        removed = {node_id: settings for node_id, settings in self._first.items() if node_id not in current}
+        return settings_of_new(role, current | removed)
 
     def add(self, node_ids: Sequence[int], role: Role, changes: Changes) -> None:
         """Add hosts with empty disks."""
-        current = {node_id: node.settings for node_id, node in self.nodes.items()}
-        removed = {node_id: settings for node_id, settings in self._first.items() if node_id not in current}
-        settings = settings_of_new(role, current | removed)
+        settings = self._settings_of_new(role)
         for node_id in node_ids:
             if settings.is_broker:
                 self.cluster.simulation.shared(Placement).add_broker(node_id, self.cluster.brokers)
@@ -77,8 +93,19 @@ class Hosts:
 
     def remove(self, node_id: int) -> None:
         """Take a host out of the cluster."""
+        had_log = self._has_quorum_log()
         del self.nodes[node_id]
         self._update_roles()
+        self._note_abandoned_log(had_log)
+
+    def _has_quorum_log(self) -> bool:
+        return any(LOG_FILE in node.disk.files for node in self.nodes.values() if node.settings.is_controller)
+
+    def _note_abandoned_log(self, had_log: bool) -> None:
+        cluster = self.cluster
+        is_on_zookeeper = isinstance(cluster, MixedCluster) and not cluster.is_claimed_by_quorum
+        if is_on_zookeeper and had_log and not self._has_quorum_log():
+            cluster.recorder.fault(cluster.now_us, "metadata-log-abandoned", None, None)
 
     def configure(self, node_id: int, changes: Changes) -> None:
         """Edit a host's file."""
@@ -88,8 +115,9 @@ class Hosts:
 
     def wipe(self, node_id: int, files: Files) -> None:
         """Delete files. Nothing formats the disk afterwards, unless a step does."""
-        node = self.nodes[node_id]
+        node, had_log = self.nodes[node_id], self._has_quorum_log()
         node.lose_files([name for name in node.disk.files if is_among(name, files)])
+        self._note_abandoned_log(had_log)
         if files in (Files.ALL, Files.META_PROPERTIES):
             node.formats_itself = False
 
@@ -104,10 +132,12 @@ class Hosts:
             node.format_disk()
             if voters and isinstance(node, KafkaNode):
                 node.format_controller(voters)
+                node.observe("disk-formatted", value={"initial_voters": list(initial_voters)})
 
     def back_up(self, node_id: int) -> None:
         """Copy a disk in one instant, as a snapshot of its volume does."""
         self._copies[node_id] = deepcopy(self.nodes[node_id].disk.files)
+        self.nodes[node_id].observe("disk-copied")
 
     def has_copy(self, node_id: int) -> bool:
         """Return whether a step has copied this host's disk."""
@@ -116,20 +146,20 @@ class Hosts:
     def restore(self, node_id: int, source: int, files: Files) -> None:
         """Replace files with those of the last copy of a disk."""
         self.wipe(node_id, files)
-        for name, file in deepcopy(self._copies[source]).items():
-            if is_among(name, files):
-                file.synced(file.written())
-                self.nodes[node_id].disk.files[name] = file
-        self.nodes[node_id].formats_itself = True
+        node = self.nodes[node_id]
+        restored = {name: file for name, file in deepcopy(self._copies[source]).items() if is_among(name, files)}
+        for file in restored.values():
+            file.synced(file.written())
+        node.disk.files.update(restored)
+        node.formats_itself = True
+        node.observe("disk-restored", value={"source": source, "files": sorted(restored)})
 
     def _update_roles(self) -> None:
         cluster, nodes = self.cluster, self.nodes.items()
-        cluster.brokers = tuple(node_id for node_id, node in nodes if node.settings.is_broker)
+        cluster.set_brokers(tuple(node_id for node_id, node in nodes if node.settings.is_broker))
         cluster.controllers = tuple(node_id for node_id, node in nodes if node.settings.is_controller)
         cluster.zookeepers = tuple(node_id for node_id, node in nodes if node.settings.is_zookeeper)
         self._controllers[:] = cluster.controllers
-        for client in cluster.clients:
-            client.bootstrap = cluster.brokers or client.bootstrap
 
     def _install(self, node_id: int, settings: NodeSettings) -> ConfiguredNode:
         cluster, settings = self.cluster, self._with_ids(settings)
@@ -138,12 +168,29 @@ class Hosts:
             if listed not in cluster.network.nodes:
                 Node(listed, f"node {listed}", cluster.simulation, cluster.network)
         former = cluster.node(node_id)
-        node = self.nodes[node_id] = self._process(former, settings)
-        node.settings, node.procedure = settings, self._procedure
+        config = self.config_of(settings)
+        node = self.nodes[node_id] = self._process(former, settings, config)
+        if self.procedure.steps:
+            node.file_summary = self._summary(settings, config)
+        node.settings, node.procedure = settings, self.procedure
         node.proposed_cluster_id = f"generated-by-{node_id}-{former.incarnation}"
         node.take_over_host(former)
         cluster.put_server(node)
         return node
+
+    def _summary(self, settings: NodeSettings, config: NodeConfig) -> dict[str, Any]:
+        roles = {"broker": settings.is_broker, "controller": settings.is_controller, "zookeeper": settings.is_zookeeper}
+        times = {field.name: getattr(config.kafka, field.name) for field in fields(config.kafka)}
+        return {
+            "roles": [role for role, has_role in roles.items() if has_role],
+            "voters": sorted(listed_ids(settings[SERVERS] or settings[VOTERS])),
+            "properties": dict(config.properties),
+            "timing": {
+                name: time_us
+                for name, time_us in times.items()
+                if name.endswith("_us") and time_us != getattr(self.cluster.config, name)
+            },
+        }
 
     def _with_ids(self, settings: NodeSettings) -> NodeSettings:
         """Return the settings with the present ids in place of the name of a role."""
@@ -153,37 +200,43 @@ class Hosts:
             (CONNECT, ALL_ZOOKEEPERS, self.cluster.zookeepers),
         ):
             if settings[name].startswith(role):
-                chroot = settings[name].removeprefix(role) or (self._procedure.chroot if name == CONNECT else "")
+                chroot = settings[name].removeprefix(role) or (self.procedure.chroot if name == CONNECT else "")
                 settings = settings.changed({name: ",".join(map(str, node_ids)) + chroot})
         return settings
 
-    def _process(self, former: Node, settings: NodeSettings) -> ConfiguredNode:
+    def _process(self, former: Node, settings: NodeSettings, config: NodeConfig) -> ConfiguredNode:
         host = former.node_id, self.cluster.simulation, self.cluster.network
-        config, composer = self._config_of(settings), self._composer
+        composer = self._composer
         if settings.is_zookeeper:
-            return processes.ZooKeeperProcess(*host, config.zookeeper, composer, listed_ids(settings[SERVERS]))
+            return composer(processes.ZooKeeperProcess)(
+                *host, config.zookeeper, composer, listed_ids(settings[SERVERS])
+            )
         # Whether a quorum is dynamic is decided when it is formatted. Without either kind of voters it elects nobody.
         directory = formatted(former.disk)
         is_dynamic = config.kafka.quorum_dynamic or not settings[VOTERS] or bool(directory and directory.initial_voters)
-        kafka = replace(config.kafka, quorum_dynamic=is_dynamic and bool(settings[ROLES]))
+        kafka = config.kafka
+        if kafka.quorum_dynamic != (is_dynamic and bool(settings[ROLES])):
+            kafka = replace(kafka, quorum_dynamic=not kafka.quorum_dynamic)
         quorum = listed_ids(settings[VOTERS] or settings[BOOTSTRAP_SERVERS]) or self._controllers
         if settings[ROLES] and (self._mode == "kraft" or not settings.is_controller):
-            return processes.KRaftProcess(*host, kafka, composer, quorum, settings.is_controller, settings.is_broker)
+            return composer(processes.KRaftProcess)(
+                *host, kafka, composer, quorum, settings.is_controller, settings.is_broker
+            )
         world, zookeepers = (*host, kafka, config.zookeeper), listed_ids(settings[CONNECT])
         node: processes.MigratingControllerProcess | processes.HybridBrokerProcess | processes.ZkBrokerProcess
         if settings.is_controller:
-            node = processes.MigratingControllerProcess(
+            node = composer(processes.MigratingControllerProcess)(
                 *world, composer.with_variants(MIGRATING), tuple(quorum), zookeepers
             )
             node.is_migration_enabled = settings.is_migrating
         elif settings.is_migrating:
-            node = processes.HybridBrokerProcess(*world, composer, zookeepers, tuple(quorum))
+            node = composer(processes.HybridBrokerProcess)(*world, composer, zookeepers, tuple(quorum))
         else:
             variants = ROLLED_BACK if former.incarnation else GUARDED
-            node = processes.ZkBrokerProcess(
+            node = composer(processes.ZkBrokerProcess)(
                 *world, composer.with_variants(variants if self._mode == "migration" else {}), zookeepers
             )
         # The model's root stands for the cluster's own chroot, so each other tree gets a znode below it.
-        if settings.chroot != self._procedure.chroot:
+        if settings.chroot != self.procedure.chroot:
             node.chroot = "/chroot" + settings.chroot.replace("/", "-")
         return node

@@ -1,9 +1,11 @@
-"""The brokers and controllers that a run uses when it rehearses an operator's steps (a procedure).
+"""The processes that an operator starts and stops.
 
-Each node then has its own settings, so nodes can disagree about their cluster. These subclasses of the usual nodes add
-the checks that matter only then.
+In a procedure each node has its own settings, so nodes can disagree about their cluster. `VARIANTS` adds the checks
+that matter only then.
 """
 
+from collections.abc import Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
@@ -20,6 +22,7 @@ from fencepost.model.procedures.steps import Files, Procedure
 from fencepost.model.protocol import raft
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
+from fencepost.model.protocol.data import FollowerFetchRequest
 from fencepost.model.raft.core import UNATTACHED
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
@@ -44,7 +47,7 @@ class RequestWithClusterId(NamedTuple):
 
 
 class ConfiguredNode(Node):
-    """A process that reads its own file, and checks the identity on its disk."""
+    """A process with its own file, which runs only while the operator wants it to."""
 
     settings: NodeSettings
     procedure: Procedure
@@ -56,6 +59,10 @@ class ConfiguredNode(Node):
     proposed_cluster_id = ""
     #: Why it has exited by itself, or refused to start.
     exit_reason: str | None = None
+    #: After a slow start: the time at which the process is up, and the time until which it is busy catching up.
+    starts_us = catches_up_us = 0
+    #: The fields of the event `node-configured`, if the run records it.
+    file_summary: Mapping[str, Any] | None = None
 
     @property
     def cluster_id(self) -> str | None:
@@ -69,18 +76,39 @@ class ConfiguredNode(Node):
             write_identity(self.disk, self.settings[CLUSTER_ID] or self.procedure.cluster_id)
 
     def start(self) -> None:
-        if self.running or not self.is_enabled:
+        if self.running or not self.is_enabled or self.now_us < self.starts_us or not self._prepare_start():
             return
+        if self.file_summary is not None:
+            cluster = (self.cluster_id or self.procedure.cluster_id) + getattr(self, "chroot", "")
+            self.observe("node-configured", value={**self.file_summary, "cluster": cluster})
+        super().start()
+
+    def _prepare_start(self) -> bool:
+        """Do what the start script does, and return whether the process accepts its file and its disk."""
+        return True
+
+
+class CheckingNode(ConfiguredNode):
+    """A process that checks the identity on its disk and in requests, and can be slow to catch up."""
+
+    def _prepare_start(self) -> bool:
         if self.formats_itself:
             self.format_disk()
         if refusal := start_refusal(self.disk, self.settings):
             self.exit_reason = refusal
-            return
-        if self.procedure.checks_stored_voters and self.settings[ROLES]:
+        elif self.procedure.checks_stored_voters and self.settings[ROLES]:
             self.disk.cell(STORED_VOTERS, sorted(listed_ids(self.settings[VOTERS])))
-        super().start()
+        return refusal is None
 
     def request(self, destination: int, channel: str, request: Any, *args: Any, **options: Any) -> None:
+        # A real log takes time to copy. The model's is short, so its first fetch waits for that time.
+        if self.now_us < self.catches_up_us and isinstance(
+            request, FollowerFetchRequest if self.settings.is_broker else raft.RaftFetchRequest
+        ):
+            self.schedule(
+                self.catches_up_us - self.now_us, partial(self.request, destination, channel, request, *args, **options)
+            )
+            return
         if isinstance(request, _WITH_CLUSTER_ID) and self.cluster_id not in (None, self.procedure.cluster_id):
             request = RequestWithClusterId(str(self.cluster_id), request)
         super().request(destination, channel, request, *args, **options)
@@ -105,6 +133,9 @@ class KRaftProcess(ConfiguredNode, KafkaNode):
 class MigratingControllerProcess(ConfiguredNode, MigrationControllerNode):
     """A controller of a cluster that began on ZooKeeper."""
 
+    def describe(self) -> dict[str, Any]:
+        return {**super().describe(), "removed": self.is_removed or not self.is_enabled}
+
 
 class ZkBrokerProcess(ConfiguredNode, ZkKafkaNode):
     """A broker in ZooKeeper mode."""
@@ -113,15 +144,32 @@ class ZkBrokerProcess(ConfiguredNode, ZkKafkaNode):
 class HybridBrokerProcess(ConfiguredNode, HybridKafkaNode):
     """A broker in ZooKeeper mode with the migration enabled."""
 
-    def on_start(self) -> None:
-        """Delete the metadata log first, because it may be that of an abandoned quorum (KAFKA-16463)."""
-        for name in [name for name in self.disk.files if is_among(name, Files.METADATA_LOG)]:
-            self.disk.delete(name)
-        super().on_start()
-
 
 class ZooKeeperProcess(ConfiguredNode, ZooKeeperServer):
     """A ZooKeeper server."""
+
+
+class _CheckingKRaftProcess(CheckingNode, KRaftProcess):
+    pass
+
+
+class _CheckingController(CheckingNode, MigratingControllerProcess):
+    pass
+
+
+class _CheckingZkBroker(CheckingNode, ZkBrokerProcess):
+    pass
+
+
+class _CheckingZooKeeper(CheckingNode, ZooKeeperProcess):
+    pass
+
+
+class _CheckingHybridBroker(CheckingNode, HybridBrokerProcess):
+    def _prepare_start(self) -> bool:
+        """Delete the metadata log first, because it may be that of an abandoned quorum (KAFKA-16463)."""
+        self.lose_files([name for name in self.disk.files if is_among(name, Files.METADATA_LOG)])
+        return super()._prepare_start()
 
 
 class IdentifyingZkClient(KafkaZkClient):
@@ -185,6 +233,11 @@ class SkippingLoader(MetadataLoader):
 
 
 VARIANTS: dict[type, type] = {
+    KRaftProcess: _CheckingKRaftProcess,
+    MigratingControllerProcess: _CheckingController,
+    ZkBrokerProcess: _CheckingZkBroker,
+    HybridBrokerProcess: _CheckingHybridBroker,
+    ZooKeeperProcess: _CheckingZooKeeper,
     MetadataLoader: SkippingLoader,
     KafkaZkClient: IdentifyingZkClient,
     MigrationDriver: RememberingDriver,

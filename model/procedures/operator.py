@@ -1,19 +1,24 @@
-"""The operator who takes the steps of a procedure.
+"""The operator, who takes the steps of a procedure or of a generated migration.
 
 A step becomes a list of *tasks*. Each is polled until it returns None; until then it returns what it waits for. A
 restart, for example, has three tasks for each node: stop it, start it with its new file, and wait for it.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 
-from fencepost.histories.vocabulary import StepBegan
+from fencepost.histories.vocabulary.procedures import StepBegan, StopRequested
+from fencepost.histories.vocabulary.zookeeper import MigrationStep
 from fencepost.histories.workload import Op
-from fencepost.model.cluster.actions import Actions
-from fencepost.model.migration.mixed_cluster import MixedCluster
+from fencepost.model.migration.mixed_cluster import ZOOKEEPER, MixedCluster
 from fencepost.model.migration.rollback import QuorumRemoval
+from fencepost.model.procedures.actions import Actions, are_isrs_complete, is_up
 from fencepost.model.procedures.health import Health
 from fencepost.model.procedures.hosts import Hosts
+from fencepost.model.procedures.migration_steps import stage_of
+from fencepost.model.procedures.nodes import ConfiguredNode
+from fencepost.model.procedures.requests import Requests
+from fencepost.model.procedures.settings import ROLES
 from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, Step
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 
@@ -24,81 +29,135 @@ _UNMET = {
     Condition.LEADER: "no leader is elected",
     Condition.CAUGHT_UP: "the quorum does not catch up",
     Condition.IN_SYNC: "partitions stay under-replicated or offline",
+    Condition.FULL_ISRS: "partitions stay under-replicated",
     Condition.DUAL_WRITES: "the quorum does not take over from ZooKeeper",
 }
+#: These can name a node that was removed.
+OF_FORMER_NODES = (Action.REMOVE_VOTER, Action.UNREGISTER_BROKER)
 #: These take their nodes one after the other.
-ROLLING = (Action.RESTART, Action.DRAIN, Action.ADD_VOTER, Action.REMOVE_VOTER)
+ROLLING = (
+    Action.RESTART,
+    Action.DRAIN,
+    Action.ADD_VOTER,
+    Action.REMOVE_VOTER,
+    Action.REMOVE_BROKER,
+    Action.UNREGISTER_BROKER,
+    Action.MOVE_CONTROLLER,
+)
 
 
-class ProcedureOperator:
+class Nemesis:
+    """What the operator needs from the nemesis. This base class stands for a run without one."""
+
+    def kept_down(self) -> Collection[int]:
+        """Return the nodes that a fault has stopped, and will start at its end."""
+        return ()
+
+    def outside(self) -> Collection[int]:
+        """Return the nodes that a fault has removed for good."""
+        return ()
+
+    def resolve(self, target: str) -> Sequence[int]:
+        """Return the nodes that a fault with this target would hit now."""
+        raise NotImplementedError
+
+    def operation_of(self, step: Step) -> Op | str:
+        """Return the request that the fault with this step's name and fields would send now, or why there is none."""
+        raise NotImplementedError
+
+
+class Operator:
     """Takes one step at a time.
 
-    number: that of the current or last step, counted from 1.
     progress_us: when the operator last got further.
     """
 
-    def __init__(self, hosts: Hosts, steps: Sequence[Step], removal: type[QuorumRemoval]) -> None:
-        self._hosts, self._cluster, self._steps, self._removal = hosts, hosts.cluster, steps, removal
+    _step: Step
+
+    def __init__(self, hosts: Hosts) -> None:
+        self.hosts, self._cluster = hosts, hosts.cluster
+        self.nemesis = Nemesis()
         self._actions = Actions(hosts.cluster)
+        self._requests = Requests(hosts, self._actions)
         self._tasks: list[_Task] = []
-        self._health = Health(hosts)
-        self._faulty: Sequence[int] = ()
-        self._has_requested = False
-        #: When the znode of the current step was created or written, before the step changed it.
-        self._seen_zxid: int | None = None
-        #: The reassignment of each partition that the current task moves.
-        self._moves: dict[str, Op] = {}
-        #: The brokers that must get no new replicas.
-        self.drained: list[int] = []
-        self.number = self.progress_us = 0
-
-    @property
-    def _step(self) -> Step:
-        return self._steps[self.number - 1]
-
-    def begin_next(self) -> None:
-        """Begin the next step."""
-        self.number += 1
-        self._cluster.recorder.fault(
-            self._cluster.now_us, StepBegan.F, None, {"step": self.number, "action": self._step.words}
-        )
-        self._tasks = [self._plan]
+        self._number = 0
+        #: node -> the stage of a migration with which a procedure last started it
+        self._stages: dict[int, str] = {}
         self._begin_task()
 
-    def advance(self, health: Health, faulty: Sequence[int]) -> str | None:
-        """Work on the current step. Return what it waits for, or None if it is done.
+    @property
+    def health(self) -> Health:
+        """What the operator sees of the cluster now."""
+        return Health(self.hosts, self.nemesis.outside())
 
-        faulty: the nodes that a fault keeps down.
-        """
-        self._health, self._faulty = health, faulty
-        if self._tasks and (obstacle := self._tasks[0]()):
-            return obstacle
-        if self._tasks:
+    def begin(self, step: Step, number: int = 0) -> None:
+        """Begin a step. number: its number in a procedure, from 1. Only such a step is recorded, and has a point."""
+        self._step, self._number, self._tasks = step, number, [self._plan]
+        if number:
+            self._cluster.recorder.fault(
+                self._cluster.now_us, StepBegan.F, None, {"step": number, "action": step.words}
+            )
+        self._begin_task()
+
+    def advance(self) -> str | None:
+        """Work on the current step. Return what it waits for, or None if it is done."""
+        while self._tasks:
+            if obstacle := self._tasks[0]():
+                return obstacle
             del self._tasks[0]
             self._begin_task()
-        return "it is under way" if self._tasks else None
+        return None
+
+    def supervise(self, node_id: int) -> None:
+        """Start a node that should run, unless a fault keeps it down."""
+        if node_id not in self.nemesis.kept_down() and self._cluster.node(node_id).disk.failure is None:
+            self._cluster.start_node(node_id)
+
+    def announce_stage(self, stage: str, node_id: int) -> None:
+        """Record that a stage of a migration begins, and what the ZooKeeper-mode brokers have cached until then."""
+        cluster = self._cluster
+        assert isinstance(cluster, MixedCluster)
+        for broker in cluster.nodes.values():
+            if broker.running:
+                broker.observe_caches()
+        cluster.recorder.observe(
+            cluster.now_us, MigrationStep.F, None, None, {"step": stage, "node": node_id}, None, None
+        )
+        probes = cluster.simulation.scheduler.probes
+        if probes is not None and MigrationStep.F in probes.observations:
+            probes.observed(MigrationStep.F, node_id)
 
     def _begin_task(self) -> None:
         self._actions.begin()
-        self._moves.clear()
-        self.progress_us, self._has_requested, self._seen_zxid = self._cluster.now_us, False, None
+        self._requests.begin()
+        self.progress_us, self._has_waited = self._cluster.now_us, False
+        #: When the znode of the current step was created or written, before the step changed it.
+        self._seen_zxid: int | None = None
 
     def _plan(self) -> str | None:
         step = self._step
         node_ids = self._members(step.nodes) if isinstance(step.nodes, Group) else step.nodes
-        if step.nodes and not node_ids:
-            return f"no node fits {step.nodes}"
-        for node_id in node_ids if step.action is not Action.REMOVE_VOTER else ():
-            if (node_id in self._hosts.nodes) == (step.action is Action.ADD):
+        if step.target:
+            node_ids = self.nemesis.resolve(step.target)
+        if (step.nodes or step.target) and not node_ids:
+            return f"no node fits {step.nodes or step.target}"
+        for node_id in node_ids if step.action not in OF_FORMER_NODES else ():
+            if (node_id in self.hosts.nodes) == (step.action is Action.ADD):
                 return f"node {node_id} {'exists already' if step.action is Action.ADD else 'was removed'}"
         if step.action is Action.DRAIN:
-            self.drained += node_ids
+            self._requests.drained += node_ids
         for part in [[node_id] for node_id in node_ids] if step.action in ROLLING else [node_ids]:
-            self._tasks += [partial(self._reach_point, part), *self._tasks_for(part)]
+            if self._number:
+                self._tasks += [partial(self._reach_point, part), self._next_poll]
+            self._tasks += self._tasks_for(part)
         return None
 
+    def _next_poll(self) -> str | None:
+        had_waited, self._has_waited = self._has_waited, True
+        return None if had_waited else "it is under way"
+
     def _members(self, group: Group) -> Sequence[int]:
-        cluster, health = self._cluster, self._health
+        cluster, health = self._cluster, self.health
         active = (health.quorum_leaders or cluster.roles()["active-controller"])[:1]
         members: dict[Group, Sequence[int]] = {
             Group.BROKERS: cluster.brokers,
@@ -113,7 +172,9 @@ class ProcedureOperator:
     def _tasks_for(self, node_ids: Sequence[int]) -> list[_Task]:
         if self._step.action is Action.STOP_QUORUM:
             assert isinstance(self._cluster, MixedCluster)
-            return [partial(self._stop_quorum, self._removal(self._cluster))]
+            return [partial(self._stop_quorum, self._cluster.composer(QuorumRemoval)(self._cluster))]
+        if self._step.request:
+            return [self._administer]
         tasks: dict[Action, Sequence[Callable[[Sequence[int]], str | None]]] = {
             Action.START: (self._start, self._wait),
             Action.STOP: (self._stop,),
@@ -121,7 +182,10 @@ class ProcedureOperator:
             Action.RESTART: (self._stop, self._start, self._wait),
             Action.ADD: (self._add, self._start, self._wait),
             Action.REMOVE: (self._stop, self._remove),
-            Action.DRAIN: (self._drain,),
+            Action.DRAIN: (self._requests.drain,),
+            Action.REMOVE_BROKER: (self._stop, self._remove, self._unregister),
+            Action.UNREGISTER_BROKER: (self._unregister,),
+            Action.MOVE_CONTROLLER: (self._move, self._wait),
             Action.ADD_VOTER: (self._change_voters,),
             Action.REMOVE_VOTER: (self._change_voters,),
             Action.FORMAT: (self._stop, self._change_disks),
@@ -136,43 +200,71 @@ class ProcedureOperator:
 
     def _reach_point(self, node_ids: Sequence[int]) -> None:
         """Report the point `step:N`, for which faults can wait."""
-        here = next((node_id for node_id in (*node_ids, *self._hosts.nodes) if node_id in self._hosts.nodes), None)
+        here = next((node_id for node_id in (*node_ids, *self.hosts.nodes) if node_id in self.hosts.nodes), None)
         if (probes := self._cluster.simulation.scheduler.probes) is not None and here is not None:
-            probes.reached(f"step:{self.number}", here, here, None)
+            probes.reached(f"step:{self._number}", here, here, None)
 
     # --- processes and disks ------------------------------------------------------------------------------------------
 
     def _stop(self, node_ids: Sequence[int]) -> str | None:
+        running = list(filter(self._cluster.is_running, node_ids))
         for node_id in node_ids:
-            self._hosts.nodes[node_id].is_enabled = False
+            node = self.hosts.nodes[node_id]
+            was_enabled, node.is_enabled = node.is_enabled, False
             if self._step.action is Action.KILL:
                 self._cluster.kill(node_id)
-        running = [node_id for node_id in node_ids if not self._actions.stop(node_id)]
+            elif self._number and was_enabled and node.running:
+                node.observe(StopRequested.F)
+            self._actions.stop(node_id)
         return f"node {running[0]} does not stop" if running else None
 
     def _start(self, node_ids: Sequence[int]) -> str | None:
         for node_id in node_ids:
-            if self._step.settings and self._hosts.nodes[node_id].is_enabled:
+            if self._step.settings and self.hosts.nodes[node_id].is_enabled:
                 return f"node {node_id} is started already, so it does not read its new settings; restart it"
         for node_id in node_ids:
-            if not self._hosts.nodes[node_id].is_enabled:
-                self._hosts.configure(node_id, self._step.settings)
-                self._hosts.nodes[node_id].is_enabled = True
-                if node_id not in self._faulty:
-                    self._cluster.start_node(node_id)
+            if not self.hosts.nodes[node_id].is_enabled:
+                self.hosts.configure(node_id, self._step.settings)
+                self._launch(self.hosts.nodes[node_id])
+        if self._step.until is not Condition.STARTED:
+            self._tasks.insert(1, self._next_poll)
+        return None
+
+    def _launch(self, node: ConfiguredNode) -> None:
+        node.is_enabled, cluster = True, self._cluster
+        if self._number and isinstance(cluster, MixedCluster) and not node.settings.is_zookeeper:
+            stage = stage_of(node.settings)
+            if stage != self._stages.get(node.node_id, ZOOKEEPER):
+                self._stages[node.node_id] = stage
+                self.announce_stage(stage, node.node_id)
+        if not self.hosts.procedure.varies_starts:
+            self.supervise(node.node_id)
+            return
+        # Together they leave a default wait enough time for the registration and the ISR changes.
+        random, longest_us = cluster.simulation.streams(f"start {node.node_id}"), self._actions.timeout_us // 4
+        # A controller that does not fetch for longer would start an election.
+        copy_us = longest_us if node.settings.is_broker else cluster.config.controller_quorum_fetch_timeout_us // 2
+        node.starts_us = cluster.now_us + random.below(longest_us + 1)
+        node.catches_up_us = node.starts_us + random.below(min(longest_us, copy_us) + 1)
+        cluster.schedule(node.starts_us - cluster.now_us, self.supervise, node.node_id)
+
+    def _move(self, node_ids: Sequence[int]) -> str | None:
+        if not self._cluster.voters():
+            return "only the voter of a running dynamic quorum can change its address"
+        self._cluster.move_controller(node_ids[0])
         return None
 
     def _add(self, node_ids: Sequence[int]) -> None:
         assert self._step.role is not None
-        self._hosts.add(node_ids, self._step.role, self._step.settings)
-        self._hosts.format(node_ids, Files.ALL, self._step.initial_voters)
+        self.hosts.add(node_ids, self._step.role, self._step.settings)
+        self.hosts.format(node_ids, Files.ALL, self._step.initial_voters)
 
     def _remove(self, node_ids: Sequence[int]) -> None:
         for node_id in node_ids:
-            self._hosts.remove(node_id)
+            self.hosts.remove(node_id)
 
     def _change_disks(self, node_ids: Sequence[int]) -> str | None:
-        hosts, step, files = self._hosts, self._step, self._step.files or Files.ALL
+        hosts, step, files = self.hosts, self._step, self._step.files or Files.ALL
         for node_id in node_ids:
             source = node_id if step.source is None else step.source
             if step.action is Action.BACK_UP:
@@ -190,62 +282,40 @@ class ProcedureOperator:
         return None
 
     def _wait(self, node_ids: Sequence[int]) -> str | None:
-        step, health = self._step, self._health
-        if step.until is not None:
-            return None if health.holds(step.until, node_ids) else _UNMET[step.until]
-        if step.action is Action.WAIT:
-            if not self._has_requested:
-                self._has_requested, self.progress_us = True, self._cluster.now_us + step.duration_us
-            return None if self._cluster.now_us >= self.progress_us else "its time has not passed"
+        step, cluster = self._step, self._cluster
+        if step.duration_us:
+            if not self._has_waited:
+                self._has_waited, self.progress_us = True, cluster.now_us + step.duration_us
+            return None if cluster.now_us >= self.progress_us else "its time has not passed"
         # Like a script, the operator goes on after a timeout.
-        has_replicas = any(node_id in self._cluster.brokers for node_id in node_ids)
-        condition = Condition.IN_SYNC if has_replicas else Condition.READY
-        return None if self._actions.has_timed_out or health.holds(condition, node_ids) else _UNMET[condition]
+        if (step.until is None or step.may_time_out) and self._actions.has_timed_out:
+            return None
+        has_replicas = any(node_id in cluster.brokers for node_id in node_ids)
+        condition = step.until or (Condition.IN_SYNC if has_replicas else Condition.READY)
+        if condition is Condition.FULL_ISRS:
+            is_met = all(is_up(cluster, node_id) for node_id in node_ids) and are_isrs_complete(cluster)
+        else:
+            is_met = self.health.holds(condition, node_ids)
+        return None if is_met else _UNMET[condition]
 
     # --- Kafka's tools ------------------------------------------------------------------------------------------------
 
-    def _request(self, operations: Sequence[Op]) -> None:
-        """Send admin operations, and again after each timeout."""
-        if not self._has_requested or self._actions.has_timed_out:
-            self._has_requested = True
-            self._actions.begin()
-            for operation in operations:
-                self._cluster.withdraw(operation)
-                self._cluster.administer(operation)
+    def _administer(self) -> str | None:
+        operation = self.nemesis.operation_of(self._step)
+        if isinstance(operation, str):
+            return operation
+        self._tasks.append(partial(self._requests.send, operation))
+        return None
 
-    def _drain(self, node_ids: Sequence[int]) -> str | None:
-        cluster, (broker,) = self._cluster, node_ids
-        staying = [
-            other for other in cluster.brokers if other not in self.drained and self._hosts.nodes[other].is_enabled
-        ]
-        hosted = {name: replicas for name in cluster.partitions() if broker in (replicas := cluster.replicas_of(name))}
-        for name, replicas in hosted.items():
-            if name not in self._moves:
-                free = [other for other in staying if other not in replicas]
-                if not free:
-                    return f"no other broker can take its replica of {name}"
-                target = [free[0] if replica == broker else replica for replica in replicas]
-                self._moves[name] = Op("reassign", key=name, replicas=target)
-        self._request([self._moves[name] for name in hosted])
-        return f"broker {broker} keeps replicas" if hosted or not cluster.partitions() else None
+    def _unregister(self, node_ids: Sequence[int]) -> str | None:
+        """Unregister a broker. In ZooKeeper its registration ends with its session."""
+        is_on_kraft = self._cluster.servers[node_ids[0]].settings[ROLES]
+        return self._requests.send(Op("unregister-broker", key=str(node_ids[0]))) if is_on_kraft else None
 
     def _change_voters(self, node_ids: Sequence[int]) -> str | None:
-        cluster, (node_id,) = self._cluster, node_ids
-        if not self._health.quorum_leaders:
+        if not (leaders := self.health.quorum_leaders):
             return _UNMET[Condition.LEADER]
-        raft = cluster.servers[self._health.quorum_leaders[0]].raft
-        if (latest := raft.log.voters.latest) is None:
-            return "the quorum is static (kraft.version 0), so Kafka refuses to change its voters"
-        listed = next((voter.directory_id for voter in raft.voter_set if voter.node_id == node_id), None)
-        wanted = cluster.directory_of(node_id) if self._step.action is Action.ADD_VOTER else None
-        if listed == wanted:
-            return None if raft.high_watermark > latest.offset else "the new voters are not committed"
-        if listed and wanted:
-            return f"node {node_id} is a voter with its former disk; remove that voter first"
-        self._request(
-            [Op("add-controller" if wanted else "remove-controller", key=str(node_id), directory=str(wanted or listed))]
-        )
-        return "the quorum does not accept the change"
+        return self._requests.change_voter(node_ids[0], self._step.action is Action.ADD_VOTER, leaders[0])
 
     def _stop_quorum(self, removal: QuorumRemoval) -> str | None:
         if not removal.end_controllers():
@@ -254,9 +324,9 @@ class ProcedureOperator:
 
     def _delete_znode(self, _: Sequence[int]) -> str | None:
         """Delete a znode with all below it, as `deleteall` does. A broker may create it again at once."""
-        if not self._health.ensemble_leaders:
+        if not (leaders := self.health.ensemble_leaders):
             return _NO_ENSEMBLE
-        leader, path = self._cluster.servers[self._health.ensemble_leaders[0]], self._step.path
+        leader, path = self._cluster.servers[leaders[0]], self._step.path
         znode = leader.peer.tree.get(path)
         if self._seen_zxid is not None and (znode is None or znode.czxid != self._seen_zxid):
             return None
@@ -269,9 +339,9 @@ class ProcedureOperator:
         return f"{path} is not deleted"
 
     def _set_znode(self, _: Sequence[int]) -> str | None:
-        if not self._health.ensemble_leaders:
+        if not (leaders := self.health.ensemble_leaders):
             return _NO_ENSEMBLE
-        leader, path, value = self._cluster.servers[self._health.ensemble_leaders[0]], self._step.path, self._step.value
+        leader, path, value = self._cluster.servers[leaders[0]], self._step.path, self._step.value
         if (znode := leader.peer.tree.get(path)) is None:
             return f"there is no znode {path}"
         if isinstance(value, Mapping):

@@ -4,8 +4,10 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
+from typing import NamedTuple
 
 from fencepost.histories.modes import Mode
+from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.steps import Changes, Procedure, Role
 
@@ -91,3 +93,14 @@ def settings_of_new(role: Role, nodes: Mapping[int, NodeSettings]) -> NodeSettin
         key=lambda node: (node.is_zookeeper == (role is Role.ZOOKEEPER), node.is_controller == ("controller" in role)),
     )
     return model.changed({NODE_ID: None, ROLES: role if model[ROLES] or "controller" in role else None})
+
+
+class NodeConfig(NamedTuple):
+    """The configuration that a node's file gives it.
+
+    properties: the values in which that differs from the run's shared configuration, by Kafka's or ZooKeeper's names.
+    """
+
+    kafka: KafkaConfig
+    zookeeper: ZooKeeperConfig
+    properties: Mapping[str, str]

@@ -33,6 +33,20 @@ class Action(StrEnum):
     SET_ZNODE = "set-znode"
     DELETE_ZNODE = "delete-znode"
     WAIT = "wait"
+    # These have the names and fields of the faults of administration, but nothing undoes them.
+    REASSIGN_PARTITION = "reassign-partition"
+    ELECT_LEADER = "elect-leader"
+    CREATE_TOPIC = "create-topic"
+    ADD_PARTITION = "add-partition"
+    DELETE_TOPIC = "delete-topic"
+    ALTER_CONFIG = "alter-config"
+    REMOVE_BROKER = "remove-broker"
+    UNREGISTER_BROKER = "unregister-broker"
+    MOVE_CONTROLLER = "move-controller"
+
+
+#: The actions after which a node is no longer a part of the cluster.
+REMOVALS = (Action.REMOVE, Action.REMOVE_BROKER)
 
 
 class Condition(StrEnum):
@@ -43,6 +57,7 @@ class Condition(StrEnum):
     LEADER = "quorum-has-leader"
     CAUGHT_UP = "quorum-caught-up"
     IN_SYNC = "replicas-in-sync"
+    FULL_ISRS = "no-under-replicated-partitions"
     DUAL_WRITES = "dual-writes"
 
 
@@ -93,6 +108,12 @@ class Step:
     path: str = ""
     #: The text of a znode, or some fields of its JSON.
     value: str | Mapping[str, Any] | None = None
+    #: In place of `nodes`: a target as a fault has it, such as "leader orders-0".
+    target: str = ""
+    #: The fields of an action that is one admin request, as the fault of that name has them.
+    request: Mapping[str, Any] = field(default_factory=dict)
+    #: The operator goes on after its timeout, even if `until` does not hold. Only a generated migration sets this.
+    may_time_out: bool = False
 
     @property
     def words(self) -> str:
@@ -100,13 +121,14 @@ class Step:
         if self.action is Action.WAIT:
             return f"wait until {self.until}" if self.until else f"wait {duration(self.duration_us)}"
         nodes = self.nodes if isinstance(self.nodes, Group) else ", ".join(map(str, self.nodes))
-        return f"{self.action} {self.path or nodes}".strip()
+        subject = self.path or self.target or self.request.get("partition") or self.request.get("topic") or nodes
+        return f"{self.action} {subject}".strip()
 
     def to_data(self) -> dict[str, Any]:
         """Return the step as a schedule has it."""
         data = {
             "do": str(self.action),
-            "node": str(self.nodes) if isinstance(self.nodes, Group) else list(self.nodes),
+            "node": str(self.nodes) if isinstance(self.nodes, Group) else self.target or list(self.nodes),
             "as": self.role and str(self.role),
             "settings": dict(self.settings),
             "until": self.until and str(self.until),
@@ -117,7 +139,7 @@ class Step:
             "value": self.value,
         }
         source = {} if self.source is None else {"from": self.source}
-        return {name: value for name, value in data.items() if value} | source
+        return {name: value for name, value in data.items() if value} | source | dict(self.request)
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +153,15 @@ class Procedure:
     chroot: str = ""
     #: The release compares the voters of a node's file with those on its disk, as those before 3.8 do.
     checks_stored_voters: bool = False
+    #: The seed chooses how long each node takes to start and to catch up.
+    varies_starts: bool = False
+    #: The workload's operations up to this time are repeated until the steps are done. 0 repeats nothing.
+    load_period_us: int = 0
+
+    @property
+    def changes_hosts(self) -> bool:
+        """Whether nodes have their own files, or a step acts on a node or a znode."""
+        return bool(self.nodes) or any(step.nodes or step.target or step.path for step in self.steps)
 
     def to_data(self) -> dict[str, Any]:
         """Return the procedure as `spec.json` stores it."""
@@ -140,4 +171,6 @@ class Procedure:
             "cluster_id": self.cluster_id,
             "chroot": self.chroot,
             "checks_stored_voters": self.checks_stored_voters,
+            "varies_starts": self.varies_starts,
+            "load_period_us": self.load_period_us,
         }

@@ -39,7 +39,7 @@ class Injector:
         self._cluster = cluster
         self._faults = list(faults)
         self._rng = rng
-        self._healed = False
+        self.is_healed = False
         self._bindings = TargetBindings(of_plugin=plugin_targets)
         self._triggers = Triggers(cluster, self._bindings)
         #: The injections still to be undone, by the fault's index. A fault on a rack can have several.
@@ -87,22 +87,25 @@ class Injector:
 
     def leave_out(self, index: int) -> bool:
         """Cancel a fault, or end it now if it is active. Return whether that changed anything."""
-        if index not in self._active and (self._healed or index in self._done):
+        if index not in self._active and (self.is_healed or index in self._done):
             return False
         self._undo(index)
         self._done[index] = None
         return True
 
-    def heal(self, recovery_period_us: int) -> None:
-        """End all faults except those that remain. The surviving nodes must recover within `recovery_period_us`."""
-        self._healed = True
+    def heal(self, recovery_period_us: int, retired: Sequence[int] = ()) -> None:
+        """End all faults except those that remain. The surviving nodes must recover within `recovery_period_us`.
+
+        retired: the nodes that an operator has stopped for good.
+        """
+        self.is_healed = True
         self._triggers.clear()
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
             if not self._faults[index].remains:
                 self._undo(index)
         isolated = [node for injection in self._active_injections() if injection.links for node in injection.nodes]
         self._cluster.heal_network(isolated)
-        outside = self.outside()
+        outside = sorted({*self.outside(), *retired})
         for node in (*servers(self._cluster), *self._cluster.client_ids):
             if node not in outside:
                 self._cluster.resume(node)
@@ -149,7 +152,7 @@ class Injector:
         return None
 
     def _inject(self, index: int, occurrence: Occurrence) -> None:
-        if self._healed or index in self._done:
+        if self.is_healed or index in self._done:
             return
         fault = self._faults[index]
         # A procedure may have stopped the target. Its only generated fault then takes another server, or waits for one.

@@ -17,7 +17,6 @@ FOLDERS = ("model", "harness/wire/requests")
 #: The code that stands outside the nodes: the kernel, the clusters with their faults, and the operators.
 WORLD = (
     "model/kernel/",
-    "model/cluster/actions.py",
     "model/cluster/disk_faults.py",
     "model/cluster/epoch_witness.py",
     "model/cluster/initial_topics/",
@@ -25,14 +24,16 @@ WORLD = (
     "model/cluster/simulated_cluster.py",
     "model/cluster/write_witness.py",
     "model/cluster/zk_cluster.py",
-    "model/migration/migration_cluster.py",
     "model/migration/mixed_cluster.py",
-    "model/migration/operator.py",
     "model/migration/rollback.py",
-    "model/migration/steps.py",
+    "model/procedures/actions.py",
     "model/procedures/health.py",
     "model/procedures/hosts.py",
+    "model/procedures/migration_cluster.py",
+    "model/procedures/migration_plan.py",
+    "model/procedures/migration_steps.py",
     "model/procedures/operator.py",
+    "model/procedures/requests.py",
 )
 #: `wake` and `is_idle` belong to the idle long polls, which stand for messages.
 NETWORK = ("request", "open", "disconnect", "wake", "is_idle")

@@ -134,8 +134,8 @@ class SingleController(BaseChecker):
 
     def _was_released(self, takeover: Event, election: Event) -> bool:
         """Whether the operator has deleted the quorum's /controller, as the last step of a rollback."""
-        steps = self.state.timeline.later(takeover.index, ev.MigrationStep)
-        return any(step.step == "delete-znodes" and step.index < election.index for step in steps)
+        rollback = self.state.timeline.rollback_after(takeover.index)
+        return rollback is not None and rollback.index < election.index
 
 
 class ControllerState(BaseChecker):

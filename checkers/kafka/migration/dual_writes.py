@@ -35,9 +35,11 @@ from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.progress import DUAL_WRITE, dual_write_limit_us
+from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.rollbacks import RollbackEvent, is_rollback
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import sender_of
 from fencepost.histories import vocabulary as ev
@@ -192,9 +194,16 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             yield Needs((clock.node,), (self.header.controllers, self.header.zookeepers))
 
     @handles()
-    def _check_rollback(self, event: ev.MigrationStep) -> None:
+    def _on_abandoned(self, event: ev.MetadataLogAbandoned | ev.StepBegan) -> None:
+        if is_abandonment(event, self.header) and not self._has_taken_over:
+            self._quorum, self._known_end = MetadataTables(), 0
+            self._versions.clear()
+            self._places.clear()
+
+    @handles()
+    def _check_rollback(self, event: RollbackEvent) -> None:
         """Compare both sides at a rollback, when ZooKeeper's metadata becomes authoritative again."""
-        if event.step != "delete-znodes" or not self._has_taken_over:
+        if not is_rollback(event, self.header) or not self._has_taken_over:
             return
         self.compared(WHOLE)
         # `WrittenBehind` has checked each entry that only ZooKeeper has ever had.

@@ -22,6 +22,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC
@@ -83,9 +84,14 @@ class Handover(MigrationChecker):
                 self._since_claim.setdefault(entry, []).append(value)
 
     @handles()
+    def _on_abandoned(self, event: ev.MetadataLogAbandoned | ev.StepBegan) -> None:
+        if is_abandonment(event, self.header):
+            self._known_end, self._has_taken_over = 0, False
+
+    @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
-        if self._has_taken_over:
-            return
+        if self._has_taken_over and not self.header.steps:
+            return  # Only a procedure can migrate twice.
         if event.node in self._ensemble:
             for offset, kind, fields in event.records:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
@@ -93,7 +99,7 @@ class Handover(MigrationChecker):
                     self._since_claim.setdefault(entry, []).append(value)
                 if kind == "TopicRecord" and self._created.get(fields["name"], ("",))[0] != fields["topic_id"]:
                     self._created[fields["name"]] = fields["topic_id"], event.index
-        elif event.role == "controller":
+        elif event.role == "controller" and not self._has_taken_over:
             self._on_quorum(event)
 
     def _on_quorum(self, event: ev.MetadataApplied) -> None:

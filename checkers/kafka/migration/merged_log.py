@@ -2,8 +2,7 @@
 
 The merged log has ZooKeeper's records up to the handover, and the quorum's records after it. At the handover it has
 only the differences, so a migrated topic is not created a second time. After a rollback it has ZooKeeper's records
-again, from the step at which the operator deletes /controller. In a procedure a rollback shows only when a broker
-becomes the controller, and another migration can follow.
+again, from the deletion of the quorum's /controller. In a procedure, another migration can follow.
 
 To find the differences, each side is replayed into a table of `entries`, such as ("topic", name) with the topic's id as
 its value. A side `holds` a record if it already has all values that the record sets.
@@ -12,14 +11,17 @@ its value. A side `holds` a record if it already has all values that the record 
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import MetadataTables, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
+from fencepost.checkers.state.rollbacks import is_rollback
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import OBSERVE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.zxids import QUORUM_BASE
 
+_OF_SUCCESSION = frozenset({ev.MigrationReleased.F, ev.MigrationStep.F, ev.StepBegan.F, ev.MetadataLogAbandoned.F})
 #: offset, kind, fields
 Record = tuple[int, str, ev.RecordFields]
 
@@ -83,9 +85,7 @@ class MergedMetadataLog:
         self._rollback_end: int | None = None
         #: Added to the offsets of each side. They grow at each handover and rollback, so merged offsets only rise.
         self._zookeeper_base, self._quorum_base = 0, QUORUM_BASE
-        self._is_procedure = bool(header.steps)
-        #: The controllers that have the log of the present quorum.
-        self._holders: set[int] = set()
+        self._header = header
         self._last: tuple[int, Event | None] = (-1, None)
 
     def __call__(self, event: Event) -> Event | None:
@@ -107,12 +107,12 @@ class MergedMetadataLog:
             )
         if event.type == OK and isinstance(event, ev.MetadataRead) and event.offset >= 0:
             return _with(event, offset=self._quorum_base + event.offset)
-        if isinstance(event, ev.MigrationStep) and event.step == "delete-znodes" and self._has_taken_over:
-            return self._roll_back(event)
-        if isinstance(event, ev.DiskLost) and event.wiped:
-            self._holders.discard(event.node)
-        if self._is_procedure and isinstance(event, ev.ControllerReady) and self._is_quorum_deciding:
-            return self._roll_back(event)
+        if event.f in _OF_SUCCESSION:
+            if self._is_quorum_deciding and is_rollback(event, self._header):
+                return self._roll_back(event)
+            if not self._is_quorum_deciding and is_abandonment(event, self._header):
+                self._quorum, self._early, self._has_taken_over = _Side(), [], False
+                self._quorum_base = self._zookeeper_base + QUORUM_BASE
         return event
 
     @property
@@ -131,10 +131,6 @@ class MergedMetadataLog:
         )
 
     def _on_quorum(self, event: ev.MetadataApplied) -> Event | None:
-        if self._is_procedure and self._zookeeper_base > self._quorum_base and event.node not in self._holders:
-            self._quorum, self._early, self._has_taken_over = _Side(), [], False
-            self._quorum_base = self._zookeeper_base + QUORUM_BASE
-        self._holders.add(event.node)
         new = self._quorum.take(event.records)
         end_offset = self._quorum_base + event.end_offset
         if self._has_taken_over:
@@ -181,7 +177,7 @@ class MergedMetadataLog:
             "digest": "",
             "records": records,
         }
-        return event._replace(f=ev.MetadataApplied.F, node=min(self._ensemble), value=value)
+        return event._replace(type=OBSERVE, f=ev.MetadataApplied.F, node=min(self._ensemble), value=value)
 
 
 def _shifted(base: int, records: Sequence[Record]) -> list[Record]:

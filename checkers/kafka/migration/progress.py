@@ -205,6 +205,8 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
                 self.start(self._dual_writes, event, event.node)
             case ev.MigrationStep(step="zookeeper"):
                 self._rollback = self._rollback or event
+            case ev.MigrationStep(step="hybrid") if self.header.steps:
+                self._rollback = None  # The procedure tries again.
             case ev.MetadataApplied() if self._taken_over_us is None and event.node in self.header.controllers:
                 if any(takes_over(kind, fields) for _, kind, fields in event.records):
                     self._on_takeover(event)

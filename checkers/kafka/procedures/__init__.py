@@ -1,4 +1,4 @@
 """Procedures.
 
-A schedule with steps is checked by these rules alone. The others assume fixed voters and one metadata log.
+A schedule with steps is checked by all other rules too. These add what an operator asks, and name the step to blame.
 """

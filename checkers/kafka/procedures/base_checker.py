@@ -1,15 +1,16 @@
 """The base of the checkers of an operator's procedure: which step ran when, and in which step a problem began."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import takewhile
 
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
+from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 
 SOURCE = "manual"
@@ -28,19 +29,23 @@ def split_of(health: ev.ClusterHealth) -> str | None:
 class ProcedureChecker(BaseChecker):
     """The base class of the checkers of a procedure. It collects the steps, and a subclass decides at the end."""
 
-    targets = (HistorySource.PROCEDURE,)
+    views = (View.WHOLE,)
+    claim = ClaimKind.PROCEDURE
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.steps)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self.steps: list[ev.StepBegan] = []
+        self.steps = state.policy.steps.begun
         self.healths: list[ev.ClusterHealth] = []
         self.end: ev.ProcedureEnded | None = None
-        #: topic -> the acknowledgement of its creation
+        #: topic -> the acknowledgement of its creation, unless a client has ever asked to delete it
         self.created: dict[str, ev.CreateTopic] = {}
-
-    @handles()
-    def _on_step(self, event: ev.StepBegan) -> None:
-        self.steps.append(event)
+        self.deleted: set[str] = set()
+        #: What the other checkers have found.
+        self.results: Sequence[Result] = ()
 
     @handles()
     def _on_health(self, event: ev.ClusterHealth) -> None:
@@ -52,29 +57,37 @@ class ProcedureChecker(BaseChecker):
 
     @handles(OK)
     def _on_created(self, event: ev.CreateTopic) -> None:
-        self.created.setdefault(event.key, event)
+        if event.key not in self.deleted:
+            self.created.setdefault(event.key, event)
+
+    @handles(INVOKE)
+    def _on_deletion(self, event: ev.DeleteTopic) -> None:
+        self.deleted.add(event.key)
+        self.created.pop(event.key, None)
+
+    def review(self, earlier: Sequence[Result]) -> None:
+        self.results = earlier
+
+    @property
+    def has_acted(self) -> bool:
+        """Whether a step has done more than wait. Otherwise none is to blame for what other rules find."""
+        return any(step.verb != "wait" for step in self.steps)
 
     def since(self, is_wrong: Callable[[ev.ClusterHealth], object]) -> ev.ClusterHealth | None:
         """Return the event from which on something was wrong until the end, or None if it is right at the end."""
         wrong = list(takewhile(is_wrong, reversed(self.healths)))
         return wrong[-1] if wrong else None
 
-    def step_at(self, event: Event) -> ev.StepBegan:
-        """Return the last step that began before an event, or else the first."""
-        return next((step for step in reversed(self.steps) if step.index <= event.index), self.steps[0])
-
     def step_words(self, event: Event) -> str:
         """Name the step of an event, such as "step 2 (restart 101)"."""
-        step = self.step_at(event)
-        return f"step {step.step} ({step.action})"
+        return self.state.policy.steps.at(event.index).words
 
-    def blame(self, rule: Rule, message: str, began: Event, cause: Cause = NO_CAUSE) -> Reason | None:
-        """Report a finding about the end of the run, under the step in which it began."""
-        assert self.end is not None
-        step = self.step_at(began)
+    def blame(
+        self, rule: Rule, message: str, began: Event, step: ev.StepBegan | None = None, shown: Event | None = None
+    ) -> None:
+        """Report a finding under a step, by default the one in which it began. shown: by default the run's end."""
+        step = step or self.state.policy.steps.at(began.index)
         split = next((health for health in self.healths if split_of(health) and health.index < began.index), None)
         if split is not None:
             message += f". Before that, in {self.step_words(split)}, {split_of(split)}"
-        return self.report(
-            rule, message, self.end, (step.index, began.index), key=f"{STEP_KEY}{step.step}", cause=cause
-        )
+        self.report(rule, message, shown or self.end or began, (step.index, began.index), key=f"{STEP_KEY}{step.step}")

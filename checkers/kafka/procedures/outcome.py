@@ -16,19 +16,22 @@ stopped or removed need not work.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker, split_of
+from fencepost.checkers.kafka.procedures.notes import suspension_notes
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US, ISR
+from fencepost.checkers.kafka.recovery.services import SERVICES, STALE
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text import flags
 
 NO_SPLIT = Rule(
@@ -44,6 +47,17 @@ WORKS = Rule(
     "After a procedure, the quorum has a leader, each started node is a part of the cluster, and clients are served.",
     SOURCE,
 )
+
+
+_SERVICES = {
+    ev.Produce.F: "write to",
+    ev.CommitOffsets.F: "commit offsets of",
+    ev.CreateTopic.F: "create the topic",
+    ev.FinalRead.F: "read",
+    ev.FinalOffsets.F: "read the offsets of",
+}
+#: The rules of recovery whose findings mean that clients are not served -> the operation that fails.
+_UNSERVED = {**{SERVICES[name].rule.name: name for name in _SERVICES}, ISR.name: ev.Produce.F}
 
 
 class _Split(NamedTuple):
@@ -70,29 +84,33 @@ class ProcedureOutcome(ProcedureChecker):
 
     name = "procedure"
     rules = (NO_SPLIT, STEP_ENDS, WORKS)
-    claim = ClaimKind.PROCEDURE
-    views = (View.WHOLE,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._heal: ev.Heal | None = None
-        #: A service in words -> its last success, and the first attempt since then.
-        self._served: dict[str, Event] = {}
-        self._unserved: dict[str, Event] = {}
+        #: (operation, key) -> its last success, the first attempt since then, and its last failure
+        self._served: dict[tuple[str, str], Event] = {}
+        self._unserved: dict[tuple[str, str], Event] = {}
+        self._failed: dict[tuple[str, str], Event] = {}
 
     @handles()
     def _on_heal(self, event: ev.Heal) -> None:
         self._heal = event
 
-    @handles(INVOKE, OK)
-    def _on_operation(self, event: ev.Produce | ev.CreateTopic | ev.CommitOffsets) -> None:
-        services = {ev.CreateTopic.F: "create a topic", ev.CommitOffsets.F: "commit offsets"}
-        service = services.get(event.f, f"write to {event.key}")
-        if event.type == OK:
+    @handles()
+    def _on_operation(
+        self, event: ev.Produce | ev.CreateTopic | ev.CommitOffsets | ev.FinalRead | ev.FinalOffsets
+    ) -> None:
+        service = event.f, event.key
+        if isinstance(event, ev.Produce) and event.acks != ev.ACKS_ALL:
+            return  # It can succeed although the partition commits nothing.
+        if event.type == INVOKE:
+            self._unserved.setdefault(service, event)
+        elif event.type == OK:
             self._served[service] = event
             self._unserved.pop(service, None)
-        else:
-            self._unserved.setdefault(service, event)
+        elif event.error not in STALE and not (event.error or "").endswith("AUTHORIZATION_FAILED"):
+            self._failed[service] = event
 
     def finish(self) -> Result:
         end = self.end
@@ -107,6 +125,7 @@ class ProcedureOutcome(ProcedureChecker):
         else:
             self._check_split(end)
             self._check_end(end, self._heal)
+        self.notes += suspension_notes(self.state.policy)
         return super().finish()
 
     def _check_split(self, end: ev.ProcedureEnded) -> None:
@@ -167,12 +186,15 @@ class ProcedureOutcome(ProcedureChecker):
         problems = list(self._of_nodes())
         if end.obstacle:
             causes = "".join(f". Since {self.step_words(began)}, {problem}" for began, problem in problems[:1])
-            message = f"The procedure is stuck at {self.step_words(end)}: {end.obstacle}{causes}"
-            self.blame(STEP_ENDS, message, self.steps[-1])
+            message = f"The procedure is stuck at {self.steps[-1].words}: {end.obstacle}{causes}"
+            self.blame(STEP_ENDS, message, self.steps[-1], self.steps[-1])
             return
         self.compared(WORKS, len(self._served) + len(end.known_topics))
+        problems += [*self._of_clients(heal), *self._of_metadata(end)]
+        if not self.has_acted and any(result.violations for result in self.results):
+            return
         # The first problem usually causes the others.
-        for began, problem in [*problems, *self._of_clients(heal), *self._of_metadata(end)][:1]:
+        for began, problem in problems[:1]:
             self.blame(WORKS, f"The cluster does not work since {self.step_words(began)}: {problem}", began)
         if end.stopped:
             note = f"the steps leave these nodes stopped: {', '.join(map(str, end.stopped))}"
@@ -195,14 +217,48 @@ class ProcedureOutcome(ProcedureChecker):
         return self.since(lambda health: node in health.unready)
 
     def _of_clients(self, heal: ev.Heal) -> Iterator[tuple[Event, str]]:
-        for service, last in {**self._unserved, **self._served}.items():
-            if last.type != OK or last.index < heal.index:
-                yield self._unserved.get(service, heal), f"clients cannot {service}"
+        """Yield what clients cannot do at the end. Unlike a permanent fault, a step that stops a node is no excuse."""
+        unserved = [
+            (name, key)
+            for (name, key), failure in self._failed.items()
+            if self._served.get((name, key), heal).index <= heal.index < failure.index
+            # Release 0.5.0 made only valid requests, and ended its runs too early for the rules of recovery.
+            if topic_of(key) in self.created or not self.header.offers(ev.NodeConfigured.F)
+            if name != ev.FinalRead.F and ((name, key) in self._served or self._is_last_creation(failure))
+        ]
+        findings = [(finding.rule, finding.key) for result in self.results for finding in result.excused]
+        findings += [
+            (finding.rule, finding.key)
+            for result in self.results
+            for finding in result.violations
+            if finding.rule != ISR.name
+        ]
+        unserved += [
+            (_UNSERVED[rule], key)
+            for rule, key in findings
+            if rule in _UNSERVED and key and self.deleted.isdisjoint((key, topic_of(key)))
+        ]
+        for name, key in unserved:
+            began = self._last_retirement(key, heal) or self._unserved.get((name, key), heal)
+            yield began, f"clients cannot {_SERVICES[name]} {key}"
+
+    def _is_last_creation(self, failure: Event) -> bool:
+        return isinstance(failure, ev.CreateTopic) and all(
+            other.index < failure.index for other in self.created.values()
+        )
+
+    def _last_retirement(self, partition: str, heal: ev.Heal) -> Event | None:
+        """Return the last stop of a broker that stays down and has a replica of the partition."""
+        start = self.state.timeline.last(NOW, ev.LeaderStart, key=partition)
+        stops = [
+            self.state.timeline.stopped(node) for node in (start.replicas if start else ()) if node in heal.outside
+        ]
+        return max(filter(None, stops), default=None)
 
     def _of_metadata(self, end: ev.ProcedureEnded) -> Iterator[tuple[Event, str]]:
         for topic, creation in self.created.items():
             lacking = [node for node, topics in end.known_topics.items() if topic not in topics]
-            if lacking and topic in (self.healths[-1].topics or ()):
+            if lacking and creation.time_us < end.time_us - GRACE_US and topic in (self.healths[-1].topics or ()):
                 began = next((health for health in reversed(self.healths) if lacking[0] in health.unready), creation)
                 problem = f"node {lacking[0]} has other metadata than the cluster; it lacks the topic {topic}"
                 yield max(began, creation, key=lambda event: event.index), problem

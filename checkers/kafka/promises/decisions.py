@@ -58,13 +58,19 @@ class Decisions(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
+        #: The size of the ensemble by the file of its last leader, and in a procedure by that of each server.
         self._servers = len(header.zookeepers)
+        self._sizes: dict[int, int] = {}
         #: The nodes that have agreed: to (epoch, candidate); to a ZooKeeper epoch; to a zxid that is not applied yet.
         self._votes: dict[tuple[int, int | None], set[int | None]] = {}
         self._epochs: dict[int, set[int | None]] = {}
         self._logged: dict[int, set[int | None]] = defaultdict(set)
         self._applied_zxid = 0
         self._next_producer_id = 0
+
+    @handles()
+    def _on_file(self, event: ev.NodeConfigured) -> None:
+        self._sizes[event.node] = len(event.voters)
 
     @handles()
     def _on_append(self, event: ev.ZkAppend) -> None:
@@ -100,7 +106,7 @@ class Decisions(BaseChecker):
             agreed = {event.node, *self._votes.get((epoch, event.node), ())}.intersection(voters)
             self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
         elif isinstance(event, ev.ZkState) and event.state == "leading":
-            epoch = event.current_epoch
+            epoch, self._servers = event.current_epoch, self._sizes.get(event.node, self._servers)
             self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
 
     @handles()

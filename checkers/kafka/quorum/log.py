@@ -23,6 +23,7 @@ Examples of violations:
 no majority; `metadata.consistency` checks what observers apply.
 """
 
+from copy import deepcopy
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -34,7 +35,7 @@ from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger
+from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -124,6 +125,7 @@ class RaftLogRules(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._ledger = QuorumLedger(state.voters)
+        self._backups: dict[int, VoterLog] = {}
         #: identity -> (content, batch before it or None if not known)
         self._known: dict[Identity, tuple[Batch, Identity | None]] = {}
         #: By base offset.
@@ -272,6 +274,13 @@ class RaftLogRules(BaseChecker):
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         if self._note_loss(event, dropped, wiped) and not wiped and self._furthest is not None:
             self._check_still_held(event, log.end, self._furthest)
+
+    @handles()
+    def _on_backup(self, event: ev.DiskCopied | ev.DiskRestored) -> None:
+        if isinstance(event, ev.DiskCopied) and event.node in self._ledger.logs:
+            self._backups[event.node] = deepcopy(self._ledger.log(event.node))
+        elif isinstance(event, ev.DiskRestored) and event.source in self._backups and METADATA_LOG in event.files:
+            self._ledger.logs[event.node] = deepcopy(self._backups[event.source])
 
     def _check_still_held(self, event: Event, from_offset: int, furthest: Commit) -> None:
         """Check that a majority still has the last committed batch after one voter lost it in a power loss."""

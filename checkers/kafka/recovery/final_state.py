@@ -55,6 +55,8 @@ class Broker(NamedTuple):
     cache: Cache | None = None
     #: None in the histories of the first release.
     logs: Sequence[str] | None = None
+    #: In a migration, the registration of a ZooKeeper-mode broker with the quorum.
+    quorum: Mapping[str, Any] | None = None
 
 
 class Server(NamedTuple):

@@ -164,7 +164,9 @@ class Liveness(RecoveryChecker):
         self._nodes = {node: read(Server, end.nodes[str(node)]) for node in survivors.among(map(int, end.nodes))}
         # Brokers may have been added since the header was written.
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
-        survivors.brokers = survivors.among(dict.fromkeys((*self.header.brokers, *added)))
+        # A procedure can also take that role from a node.
+        kept = [node for node in self.header.brokers if node in added or not self._state_of(node).roles]
+        survivors.brokers = survivors.among(dict.fromkeys((*kept, *added)))
         if (no_majority := lost_majority(self.state)).reason is not None:
             self.compared(LEADER_ELECTED)
             self.report(LEADER_ELECTED, "No leader can be elected any more", end, cause=no_majority)
@@ -193,7 +195,8 @@ class Liveness(RecoveryChecker):
         waits for the quorum, so ZooKeeper still decides if the quorum has never had a controller.
         """
         if not end.operator:
-            return True
+            is_procedure = self.header.is_migration and self.header.steps
+            return not is_procedure or self.state.timeline.is_quorum_in_control == (self.header.mode != ZK)
         operator = read(Operator, end.operator)
         timeline = self.state.timeline
         is_zookeeper = self.header.mode == ZK
@@ -298,7 +301,7 @@ class Liveness(RecoveryChecker):
                 what = f"is still in state {state.state}"
             elif registered is None or registered.fenced:
                 what = self.NOT_ACCEPTED
-            elif state.broker_epoch != registered.broker_epoch:
+            elif registered.broker_epoch not in (state.broker_epoch, (state.quorum or {}).get("broker_epoch")):
                 what = f"uses broker epoch {state.broker_epoch}, but {registered.broker_epoch} is registered"
             else:
                 continue

@@ -56,7 +56,7 @@ class ZkLiveness(Liveness):
 
     def _check_quorum(self) -> None:
         self.compared(LEADER_ELECTED)
-        servers = self._survivors.among(self.header.zookeepers)
+        servers = self._survivors.among(self.state.timeline.ensemble())
         peers = {server: peer for server in servers if (peer := self._state_of(server).zookeeper)}
         leaders = [server for server, peer in peers.items() if peer.state == "leading"]
         epoch = peers[leaders[0]].current_epoch if len(leaders) == 1 else None

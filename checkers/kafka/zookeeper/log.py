@@ -20,6 +20,7 @@ At the end of the run, a healthy server has applied all that is older than a sec
 majority can then form without the lost transactions or epoch, and only in the epochs that existed then.
 """
 
+from copy import deepcopy
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -141,6 +142,7 @@ class ZooKeeperLog(BaseChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._logs: dict[int, _Log] = {}
+        self._backups: dict[int, _Log] = {}
         #: epoch -> (leader, event)
         self._leaders: dict[int, tuple[int, int]] = {}
         self._newest_epoch = 0
@@ -297,7 +299,7 @@ class ZooKeeperLog(BaseChecker):
 
         others: the number that have it.
         """
-        if majority_can_forget(others, len(self.header.zookeepers)):
+        if majority_can_forget(others, len(self.state.timeline.ensemble())):
             self._wiped.append((event.index, max(self._accepted_epoch, self._newest_epoch)))
 
     def _others_with_end_of(self, node: int) -> int:
@@ -310,6 +312,13 @@ class ZooKeeperLog(BaseChecker):
         )
 
     # --- applying -----------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_backup(self, event: ev.DiskCopied | ev.DiskRestored) -> None:
+        if isinstance(event, ev.DiskCopied) and event.node in self._logs:
+            self._backups[event.node] = deepcopy(self._logs[event.node])
+        elif isinstance(event, ev.DiskRestored) and event.source in self._backups and LOG_FILE in event.files:
+            self._logs[event.node] = deepcopy(self._backups[event.source])
 
     @handles()
     def _on_apply(self, event: ev.ZkApply) -> None:

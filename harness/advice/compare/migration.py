@@ -22,9 +22,9 @@ from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, Ol
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE
-from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT
-from fencepost.model.migration.steps import FINALISE, START
+from fencepost.model.procedures.migration_cluster import MigrationCluster
+from fencepost.model.procedures.migration_steps import FINALISE, START
 
 STEPS = ("start", "enable", "take-over", "restart", "finalise")
 #: the operator's action -> the step that it starts. The take-over starts automatically.
@@ -110,8 +110,6 @@ class Migration:
 
     def run_to(self, step: str) -> None:
         """Run until a step, or "end", has begun. Raises FencepostError if it never does."""
-        operator = self.cluster.operator
-        assert operator is not None
         while step not in self.begun_us:
             if self.cluster.now_us >= TIMEOUT_US:
                 raise FencepostError(
@@ -119,7 +117,7 @@ class Migration:
                     "seconds; please report it"
                 )
             self.run(_POLL_US)
-            if operator.is_done:
+            if self.cluster.plan.is_done:
                 self.begun_us.setdefault("end", self.cluster.now_us)
 
     def run(self, duration_us: int) -> None:

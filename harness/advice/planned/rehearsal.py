@@ -12,11 +12,14 @@ from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
 from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
 from fencepost.harness.advice.planned.change import PlannedChange
 from fencepost.harness.results.runs.run import run
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.pool import MakePool
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.vocabulary import ClusterHealth, Injected
+from fencepost.histories.vocabulary.procedures import StepBegan
 from fencepost.model.procedures.steps import Action, Condition, Step
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -28,6 +31,7 @@ class Harm(StrEnum):
     SPLITS = "splits"
     LOSES_DATA = "loses data"
     STAYS_DOWN = "stays down"
+    BREAKS_RULE = "breaks a rule"
     NO_RETURN = "cannot go back"
 
 
@@ -96,7 +100,12 @@ def _simulate(spec: RunSpec) -> _Outcome:
         )
         for checked in result.results
         for violation in checked.violations
+        if violation.rule in _HARMS
     ]
+    for violation in lowest_first(violations_of(result.results))[:1] if not failures else ():
+        begun = [event.step for event in result.events[: max(violation.events)] if isinstance(event, StepBegan)]
+        message = f"{violation.rule}: {violation.message}"
+        failures.append(StepFailure(max(begun, default=1), Harm.BREAKS_RULE, message, spec, crashed))
     if failures:
         return _Outcome(
             min(failures, key=lambda failure: (list(Harm).index(failure.harm), failure.step)), (), crashed is not None

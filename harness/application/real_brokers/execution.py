@@ -67,7 +67,7 @@ class RealExecution(WireExecution):
         """
         self.cluster.schedule(1_000_000, self._tick)
 
-    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object) -> StandInCluster:
+    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object, acts: object) -> StandInCluster:
         world = latencies(spec.profile, spec.steady)
         setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, Composer(), self.recorder)
         cluster = StandInCluster(setup, self._servers, spec.mode == "zk")

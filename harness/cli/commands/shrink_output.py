@@ -49,6 +49,7 @@ def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
 def sizes(before: Size, after: Size) -> str:
     """Return "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s", without what has stayed the same."""
     changes = [
+        (before.steps != after.steps, f"{count(before.steps, 'step')} to {after.steps}"),
         (before.faults != after.faults, f"{count(before.faults, 'fault')} to {after.faults}"),
         (before.operations != after.operations, f"{count(before.operations, 'operation')} to {after.operations}"),
         (before.nodes != after.nodes, f"{count(before.nodes, 'node')} to {after.nodes}"),

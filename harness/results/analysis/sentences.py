@@ -183,12 +183,19 @@ _SENTENCES = {
     "migration-state": "{who} entered the migration state {state}",
     "migration-claimed": "{who} claimed ZooKeeper's /controller in epoch {controller_epoch}",
     "migration-written": "{who} wrote the quorum's metadata to ZooKeeper, up to offset {offset}",
+    "migration-released": "{who} deleted the quorum's /controller, so the brokers elect a controller again",
+    "node-configured": "{who} read its file",
+    "disk-formatted": "the disk of {who} was formatted with the initial voters {initial_voters}",
+    "stop-requested": "the operator asked {who} to stop",
+    "disk-copied": "the disk of {who} was backed up",
+    "disk-restored": "the disk of {who} was restored from the backup of node {source}",
     "migration-step": "the operator began the migration step {step} on node {node}",
 }
 _MARKS = {
     "heal": "all faults are healed, and the recovery period begins",
     "recovered": "the cluster has recovered: all servers run and agree",
     "quiet-end": "the run ends",
+    "metadata-log-abandoned": "the last copy of the quorum's metadata log is deleted",
     "procedure-ended": "the procedure and its final reads are over",
 }
 _RECORDS = {

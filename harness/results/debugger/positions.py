@@ -27,6 +27,7 @@ _LEADING = ("leader", "leading", "candidate")
 KINDS: dict[str, Callable[[Event], bool]] = {
     "event": lambda event: True,
     "fault": lambda event: isinstance(event, ev.Injected),
+    "step": lambda event: isinstance(event, ev.StepBegan),
     "election": lambda event: (
         isinstance(event, ev.ControllerClaimed | ev.LeaderStart)
         or (isinstance(event, ev.RaftState | ev.ZkState) and event.state in _LEADING)

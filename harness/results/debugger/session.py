@@ -29,6 +29,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.histories.vocabulary.procedures import StepBegan
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 #: The default number of causes that `why` prints.
@@ -84,7 +85,9 @@ class Session:
             "back": Command(
                 "[KIND] [WORD]...", "like next, but go backwards", partial(self._step, self._positions.back, "before")
             ),
-            "goto": Command("TIME|EVENT", "go to a time (12.5s), event (#3617), violation, start or end", self._goto),
+            "goto": Command(
+                "TIME|EVENT", "go to a time (12.5s), event (#3617), step N, violation, start or end", self._goto
+            ),
             "why": Command("[N]", "list the causes of the current event, the latest first", self._why),
             "show": Command(
                 "[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view", self._show
@@ -234,9 +237,20 @@ class Session:
         return self._positions.at_time(self.run.time_us(word))
 
     def _goto(self, words: Sequence[str]) -> None:
-        if len(words) != 1:
+        if len(words) == 2 and words[0] == "step":
+            self._go(self._step_of_procedure(words[1]))
+        elif len(words) == 1:
+            self._go(self._moment(words[0]))
+        else:
             raise InputError("goto: give a destination, such as goto 12.5s, goto violation, goto #3617")
-        self._go(self._moment(words[0]))
+
+    def _step_of_procedure(self, number: str) -> Position:
+        begun = {str(step.step): step for step in self._positions.history_index.all(StepBegan)}
+        if not begun:
+            raise InputError("goto step: this run has no procedure; `step` follows the causes of a violation")
+        if number not in begun:
+            raise InputError(f"goto step {number:.60}: the operator began the steps 1 to {len(begun)}")
+        return self._positions.at_event(begun[number].index)
 
     def _go_to_step(self, words: Sequence[str]) -> None:
         steps = self._explained.shown_steps if self._explained else ()

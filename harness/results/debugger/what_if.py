@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 from functools import partial
 from itertools import zip_longest
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.requested import with_claims
@@ -20,6 +20,7 @@ from fencepost.harness.results.runs.result import RunResult, check_events, finis
 from fencepost.harness.results.runs.run import drive
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedures.setup import node_config
 from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
@@ -58,8 +59,20 @@ def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Pro
         )
     spec = replace(run.spec, properties={**run.spec.properties, name: value})
     config, copy = config_of(spec), _copy(run, time_us)
+    changes: list[tuple[Any, Any]] = [
+        (copy.cluster.config, config.kafka),
+        (copy.cluster.clients[0].config, config.client),
+    ]
+    if spec.procedure is not None and copy.operator is not None:
+        hosts = copy.operator.hosts
+        hosts.config_of = partial(node_config, spec, config)
+        changes += [
+            (node.config, replace(hosts.config_of(node.settings).kafka, quorum_dynamic=node.config.quorum_dynamic))
+            for node in copy.cluster.servers.values()
+            if not node.settings.is_zookeeper
+        ]
     # The nodes hold references to these frozen objects, so change them in place.
-    for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
+    for old, new in changes:
         for field in fields(old):
             object.__setattr__(old, field.name, getattr(new, field.name))
     copy.header.properties = config.properties

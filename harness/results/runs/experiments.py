@@ -15,7 +15,6 @@ from fencepost.harness.results.analysis.history_index import HistoryIndex, fault
 from fencepost.harness.results.runs.online_checker import OnlineChecker
 from fencepost.harness.results.violations.explanation import ExperimentResult
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import rounded_duration, seconds
@@ -123,7 +122,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     faults: the indexes of the faults that were injected before the violation.
     """
     try:
-        execution = execution_of(variation.spec)
+        execution = Execution(variation.spec)
         if variation.without is not None:
             execution.leave_out(variation.without)
         checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)

@@ -16,7 +16,7 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.execution import Execution
 
 #: The work for the replay and all experiments together (see `Budget`).
 WORK = 200_000
@@ -32,7 +32,7 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
         return
     watch.begin("explaining")
     with infrequent_gc():
-        add_state_differences([violation], result.events, lambda: execution_of(result.spec))
+        add_state_differences([violation], result.events, lambda: Execution(result.spec))
         budget = Budget(WORK)
         causes = Causes(result.header, result.events, _trace(result, violation.time_us, budget))
         experiments, untried = _experiments(result, causes, violation, budget)
@@ -68,7 +68,7 @@ def explanation(
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
     """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
-    execution = execution_of(result.spec)
+    execution = Execution(result.spec)
     share = Budget(budget.left * 3 // 4)  # what the replay does not use is given back below
     trace = Trace.of(execution)
     budget.left -= share.left

@@ -5,8 +5,8 @@ from contextlib import redirect_stderr, suppress
 from io import StringIO
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.plugin_use import acts_during_run
-from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
@@ -26,7 +26,7 @@ def repetition_gaps(spec: RunSpec, events: Sequence[Event], end_us: int) -> list
     repeated: list[Event] = []
     # An exception ends the history early. What the plugin prints has been shown once.
     with suppress(Exception), redirect_stderr(StringIO()):
-        execution = execution_of(spec)
+        execution = Execution(spec)
         repeated = execution.recorder.events
         execution.run_until(end_us + 1)
     for index, event in enumerate(events):

@@ -29,7 +29,6 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.plugin_use import acts_during_run
 from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, changed_words
-from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
@@ -130,7 +129,7 @@ def stored_spec(run_directory: Path) -> RunSpec:
 def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequence[Plugin] = ()) -> Execution:
     """Return a stored run, ready to start again; an application's uses its recorded requests. Raises InputError."""
     if "application" not in results:
-        return execution_of(stored_spec(run_directory).with_plugins(plugins))
+        return Execution(stored_spec(run_directory).with_plugins(plugins))
     if change_names(plugins):
         raise InputError(f"{run_directory}: the run of an application cannot have a changed model; take out --plugin")
     from fencepost.harness.wire.execution import WireExecution

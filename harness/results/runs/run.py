@@ -27,7 +27,6 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.procedures.execution import execution_of
 from fencepost.histories.errors import PluginError
 from fencepost.histories.header import Header
 
@@ -90,7 +89,7 @@ class SpecRun:
         is_search: bool = False,
         watch: ProgressListener = NO_PROGRESS,
     ) -> None:
-        self.execution = execution_of(spec, is_one_of_many or is_search, counts_refusals=is_search).with_progress(watch)
+        self.execution = Execution(spec, is_one_of_many or is_search, counts_refusals=is_search).with_progress(watch)
         self.execution.header = with_claims(self.execution.header)
         batch_events = _SEARCH_BATCH_EVENTS if is_search else 1
         self._checker = None if stops_at is None else OnlineChecker(self.execution, stops_at, batch_events)
@@ -166,7 +165,7 @@ class SpecRun:
 
 def injects_no_fault(spec: "RunSpec") -> bool:
     """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
-    execution = execution_of(spec)
+    execution = Execution(spec)
     for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):
         if drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
             return False

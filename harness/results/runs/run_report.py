@@ -17,7 +17,7 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_in, violations_of
-from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
@@ -69,7 +69,7 @@ def store_run(
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
     """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
     is_simulation = result.header.target is None and result.header.application is None
-    start = partial(execution_of, result.spec) if is_simulation else None
+    start = partial(Execution, result.spec) if is_simulation else None
     data = verdict_report(
         result.conclusion, result.digest, result.header, result.events, result.results, result.explained, start
     )

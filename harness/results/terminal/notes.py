@@ -13,6 +13,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.stalls import Stalls
+from fencepost.checkers.kafka.procedures.outcome import ProcedureOutcome
 from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
@@ -28,8 +29,14 @@ def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]
 
     checkers: the name and the notes of each.
     """
-    # With any verdict: the notes on faults beyond what Kafka promises to survive, and on exits and stalls.
-    shown = (CatastrophicFaults.name, Exits.name, Stalls.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
+    # With any verdict: the notes on faults beyond what Kafka promises to survive, on steps, and on exits and stalls.
+    shown = (
+        CatastrophicFaults.name,
+        ProcedureOutcome.name,
+        Exits.name,
+        Stalls.name,
+        *(_OF_VALID_RUNS if verdict == "valid" else ()),
+    )
     return [note for name, notes in checkers if name in shown for note in notes]
 
 

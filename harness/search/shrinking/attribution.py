@@ -23,12 +23,10 @@ from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
-from fencepost.harness.simulation.execution import Execution, make_cluster
+from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
-from fencepost.model.configuration.effective import EffectiveConfig
 
 #: After each of these numbers of runs, the shrinking ends if a single known cause is found.
 _SHRINKING_RUNS = (15, 40, 100)
@@ -110,12 +108,12 @@ class _Reruns:
 
     @cached_property
     def _acted(self) -> list[str]:
-        execution = _CountingActs(self.spec)
-        drive(execution, self._end_us + 1)
+        acts = Counter[type]()
+        drive(Execution(self.spec, acts=acts), self._end_us + 1)
         patches = {flaw: all_entries()[flaw].patches for flaw in self.spec.flaws or ()}
         # A flaw that includes the patch of another is named only if that one is not enough.
         flaws = sorted(patches, key=lambda flaw: len(patches[flaw]))
-        return [flaw for flaw in flaws if any(execution.acts[patch] for patch in patches[flaw])]
+        return [flaw for flaw in flaws if any(acts[patch] for patch in patches[flaw])]
 
     def breaks(self, rule: str, flaws: Sequence[str], seeds: int = 1) -> bool:
         """Return whether the rule breaks with only these flaws, in any of so many seeds."""
@@ -141,11 +139,3 @@ class _Reruns:
             if self.breaks(rule, others, seeds):
                 needed = others
         return tuple(needed)
-
-
-class _CountingActs(Execution):
-    """A run that counts in `acts` how often the code of each flaw makes a difference."""
-
-    def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None) -> SimulatedCluster:
-        self.acts = Counter[type]()
-        return make_cluster(spec, config, self.recorder, acts=self.acts)

@@ -6,6 +6,7 @@ broker still obeys, but the request changes nothing.
 
 from collections.abc import Sequence
 
+from fencepost.checkers.kafka.procedures.base_checker import STEP_KEY
 from fencepost.checkers.suite.layers import is_deadline
 from fencepost.harness.results.violations.order import share_scope
 from fencepost.harness.results.violations.reported import ReportedViolation
@@ -22,8 +23,12 @@ def harm_of(
     """Return the consequences of a violation that shrinking must preserve.
 
     For a missed deadline, they are the names of the safety rules that were broken on the same partition, group or node.
+    For a finding about a step, they are that step, the other broken rules and the cluster's problems at the end.
     For any other violation, the set has `CHANGED_STATE` if the node changed its state at that instant.
     """
+    for began in events:
+        if isinstance(began, ev.StepBegan) and violation.key == f"{STEP_KEY}{began.step}":
+            return _harm_of_step(began, violations, events)
     if is_deadline(violation.rule):
         return frozenset(
             other.rule for other in violations if not is_deadline(other.rule) and share_scope(violation, other)
@@ -31,6 +36,14 @@ def harm_of(
     # The evidence of the effect can follow that of the violation, in the same step.
     step = (event for event in events if event.time_us == violation.time_us and event.node == violation.node)
     return frozenset([CHANGED_STATE] if any(map(_changes_state, step)) else [])
+
+
+def _harm_of_step(
+    step: ev.StepBegan, violations: Sequence[ReportedViolation], events: Sequence[Event]
+) -> frozenset[str]:
+    health = next((event for event in reversed(events) if isinstance(event, ev.ClusterHealth)), None)
+    rules = (other.rule for other in violations if other.key == f"{STEP_KEY}{step.step}")
+    return frozenset([step.action, *rules, *(health.unready.values() if health else ())])
 
 
 def _changes_state(event: Event) -> bool:

@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
+from fencepost.harness.search.shrinking.steps import drop_steps
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import config_of
 from fencepost.harness.simulation.spec_checks import reports_rebalances
@@ -54,10 +55,7 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            # The steps of a procedure name its nodes, and decide its length.
-            for shrinking_pass in (
-                _PASSES if shrinker.spec.procedure is None else (drop_all_faults, drop_faults, simplify_faults)
-            ):
+            for shrinking_pass in _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES:
                 shrinking_pass(shrinker)
 
 
@@ -403,3 +401,7 @@ _PASSES = (
     *(drop_faults, name_messages, drop_operations, close_gaps, drop_nodes),
     *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
 )
+
+
+#: The steps name the nodes and decide the length, and only the whole workload shows that the cluster works.
+_PASSES_OF_PROCEDURES = (drop_all_faults, drop_faults, drop_steps, simplify_faults)

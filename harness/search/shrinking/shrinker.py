@@ -108,12 +108,13 @@ class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """The size of a failure: faults, client operations, nodes (without clients) and duration."""
+    """The size of a failure: faults, client operations, nodes (without clients), duration and steps."""
 
     faults: int
     operations: int
     nodes: int
     duration_us: int
+    steps: int = 0
 
 
 def size_of(spec: RunSpec) -> Size:
@@ -122,7 +123,8 @@ def size_of(spec: RunSpec) -> Size:
     controllers = 0 if shape.combined or spec.mode == "zk" else shape.controllers  # combined nodes count as brokers
     zookeepers = 0 if spec.mode == "kraft" else shape.zookeepers
     nodes = shape.brokers + controllers + zookeepers
-    return Size(len(spec.schedule), len(spec.operations), nodes, spec.duration_us)
+    steps = len(spec.procedure.steps) if spec.procedure else 0
+    return Size(len(spec.schedule), len(spec.operations), nodes, spec.duration_us, steps)
 
 
 @dataclass(slots=True)

@@ -100,7 +100,7 @@ def _check_signature(change: type, component: type, name: str) -> None:
 @contextmanager
 def _refusing_monkeypatches() -> Iterator[None]:
     """Undo and refuse the replacement of a function of the model. Its failures would look like flaws of Kafka."""
-    import_module("fencepost.model.migration.migration_cluster")  # it imports the servers of both modes
+    import_module("fencepost.model.procedures.migration_cluster")  # it imports the servers of both modes
     modules = [module for name, module in sys.modules.items() if name.startswith("fencepost.model.")]
     classes = {value for module in modules for value in vars(module).values() if inspect.isclass(value)}
     before: dict[Any, dict[str, Any]] = {

@@ -1,1 +1,1 @@
-"""The run of a schedule with steps: its stages, its clients and its generated faults."""
+"""What a schedule with steps adds to a run: the order of its steps, its generated faults, and more operations."""

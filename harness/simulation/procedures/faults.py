@@ -4,7 +4,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.operator import ROLLING
-from fencepost.model.procedures.steps import Action, Group, Step
+from fencepost.model.procedures.steps import REMOVALS, Group, Step
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.selection import ALL
@@ -46,9 +46,9 @@ def fault_around_step(spec: RunSpec) -> Fault:
 
 def _turns(spec: RunSpec, step: Step, *earlier: Step) -> int:
     """Return the least number of times that a step acts: once for each node if it is a rolling step."""
-    if step.action not in ROLLING:
+    if step.action not in ROLLING or step.target:
         return 1
-    if isinstance(step.nodes, Group) and any(other.action is Action.REMOVE for other in earlier):
+    if isinstance(step.nodes, Group) and any(other.action in REMOVALS for other in earlier):
         return 1
     shape = spec.shape
     sizes = {Group.BROKERS: shape.brokers, Group.CONTROLLERS: shape.controllers, Group.ZOOKEEPERS: shape.zookeepers}

@@ -24,6 +24,7 @@ from typing import Any, NamedTuple, cast
 from fencepost.harness.simulation.json_fields import FieldReader, texts, whole
 from fencepost.harness.simulation.operations.reading import read_workload
 from fencepost.harness.simulation.plugins.faults import expanded
+from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec import (
     MIN_DURATION_US,
     RunSpec,
@@ -31,7 +32,6 @@ from fencepost.harness.simulation.spec import (
     with_required_quorum,
 )
 from fencepost.harness.simulation.spec_validation import check_faults
-from fencepost.harness.simulation.step_reading import is_procedure
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.store import SPEC, read_json, run_file

@@ -318,6 +318,21 @@ def waived_timeout(bug):
     return history.with_bug(bug, 1, 0) if bug == BESIDE else checked(history.header, history.events, "timeouts")
 
 
+@scenario(causes.SUSPENDED, "NoEarlyTimeout")
+def own_timeout(bug):
+    """A leader with its own timeout drops a follower. Beside: another broker has it. After: its process has ended."""
+    history = Cluster(timing={"replica_lag_time_max_us": SECOND}, steps=["restart 1"], observations=None)
+    file = {"roles": ["broker"], "voters": [], "cluster": "one", "timing": {}}
+    history.observe(
+        "node-configured", 2 if bug == BESIDE else 1, value=file | {"properties": {"replica.lag.time.max.ms": "1"}}
+    )
+    if bug == AFTER:
+        history.observe("node-stopped", 1, value={})
+        history.leads(1, 0, (1, 2, 3))
+    history.proposes(1, 0, 0, (1, 2), (0, 1))
+    return checked(history.header, history.events, "timeouts")
+
+
 @scenario(causes.MOVED_CLOCK, "NoEarlyTimeout")
 def moved_clock(bug):
     """A leader drops a follower at once. Beside: another broker does. After: it does so again in its next epoch."""

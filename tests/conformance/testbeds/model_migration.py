@@ -11,8 +11,9 @@ from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
-from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.mixed_cluster import HYBRID
+from fencepost.model.procedures.migration_cluster import MigrationCluster
+from fencepost.model.procedures.migration_steps import FINALISE, SETTINGS_AT
 from fencepost.model.protocol.controller import EnvelopeRequest
 from fencepost.model.protocol.data import InitProducerIdRequest
 from fencepost.model.protocol.raft import RaftBatch
@@ -42,17 +43,19 @@ class ModelMigrationTestbed(ModelTestbed, MigrationTestbed):
             config.consumer,
             0,
         )
-        cluster.operator = None
+        cluster.hold_migration(None, True)  # the scenario takes the steps
         self.brokers, (self.controller,) = SHAPE.broker_ids(), SHAPE.controller_ids()
         self._world = _World(self)
         self._log = ModelController(self._world)
         self.begin(cluster)
 
     def set_up(self, node: int, mode: str) -> None:
-        if node == self.controller:
-            self.cluster.migration_controllers[node].is_migration_enabled = mode == HYBRID
-        else:
-            self.cluster.set_up(node, mode)
+        hosts = self.cluster.operator.hosts
+        if node != self.controller:
+            hosts.configure(node, SETTINGS_AT[mode])
+        elif mode != HYBRID:
+            hosts.configure(node, SETTINGS_AT[FINALISE])
+        hosts.nodes[node].is_enabled = True
 
     def administer(self, broker: int, step: Step) -> str:
         self._world.broker = broker

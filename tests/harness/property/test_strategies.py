@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.strategies.operations import FUNCTIONS, framed
-from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
@@ -119,7 +119,7 @@ def test_hypothesis_shows_faults_and_operations_in_one_line_each() -> None:
 @pytest.mark.parametrize("mode", ["kraft", "zk", "migration"])
 def test_every_printed_fault_can_be_pasted_into_a_test(mode: str) -> None:
     for seed in range(6):
-        for fault in execution_of(RunSpec(seed, mode)).spec.schedule:
+        for fault in Execution(RunSpec(seed, mode)).spec.schedule:
             assert "_us" not in repr(fault)
             assert eval(repr(fault), {"Fault": Fault}) == fault
 

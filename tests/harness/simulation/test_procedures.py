@@ -1,21 +1,28 @@
 """A schedule with steps must end with one working cluster that has all its data."""
 
+import io
 import json
+import re
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from command_line import in_process
+from soak_cases import soak_after
 
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
-from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule, procedures
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
+from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.procedures.steps import Action, Procedure, Step
 
 INCIDENTS = Path(__file__).parents[3] / "examples" / "procedures"
 WORKS, DATA, VOTERS = "ProcedureLeavesWorkingCluster", "ProcedureKeepsData", "controller.quorum.voters"
@@ -137,9 +144,9 @@ WRONG = {
     "under-replicated": ("StepEnds", 2, {}, step("kill", 1), step("wait", until="replicas-in-sync")),
     "acknowledged record": (DATA, 1, {}, step("format", "brokers"), step("start", "brokers")),
     "committed offset": ("ProcedureKeepsOffsets", 1, {}, step("format", "brokers"), step("start", "brokers")),
-    "first after-step-1": (
+    "without committed metadata": (
         DATA,
-        3,
+        2,
         {},
         step("back-up", "controllers"),
         step("restore", "controllers"),
@@ -184,7 +191,7 @@ def test_a_run_that_ends_before_its_last_step_is_unknown():
 
 
 def test_a_wait_outlasts_a_fault_and_the_run_replays():
-    fault = {"kind": "kill", "target": "node 1", "at_point": {"point": "step:1"}, "duration": "40s"}
+    fault = {"kind": "kill", "target": "node 1", "at_point": {"point": "step:1"}, "duration": "25s"}
     result = run(spec_of(written(step("wait", until="replicas-in-sync"), faults=[fault])))
     assert_valid(result)
     assert run(spec_from_data(json.loads(json.dumps(result.spec.to_data())), "spec.json")).digest == result.digest
@@ -209,7 +216,7 @@ def test_each_node_has_its_own_file_and_no_secret_is_stored():
     spec = spec_of(
         written(step("restart", 2, {"ssl.key.password": "hunter2", "num.partitions": 4})), cluster_file=files
     )
-    execution = execution_of(spec)
+    execution = Execution(spec)
     execution.run_to_end()
     configs = [node.config for node in execution.cluster.servers.values()]
     assert [config.replica_lag_time_max_us for config in configs] == [2_000_000, 3_000_000, 3_000_000]
@@ -254,3 +261,48 @@ def test_a_campaign_injects_faults_around_the_steps(monkeypatch, capsys):
         "campaign", "--schedule", schedule, "--runs=2", "--jobs=1", "--faults=pause"
     )
     assert (code, "2 runs with 2 faults" in printed) == (0, True), printed
+
+
+def with_one_wait(spec: RunSpec) -> RunSpec:
+    procedure = Procedure((Step(Action.WAIT, duration_us=spec.duration_us),))
+    return replace(spec, procedure=procedure, duration_us=spec.duration_us + 60_000_000)
+
+
+@pytest.mark.parametrize("bug", soak_after(2, ["ZOMBIE-CTRL", "KAFKA-5376", "KAFKA-16030", "KAFKA-16530"]))
+def test_a_wait_hides_no_bug(bug):
+    broken = {rule for rule, _ in findings(run(with_one_wait(bug_reproduction(bug).run)))}
+    assert broken & set(all_bugs()[bug].rules)
+
+
+def test_a_step_reassigns_a_partition_while_the_first_broker_is_down():
+    move = step("reassign-partition", partition="canary-0", replicas=[4, 3, 2])
+    steps = step("add", 4, as_="broker"), step("kill", 1), move, step("start", 1), step("restart", "leader canary-0")
+    result = run(spec_of(written(*steps)))
+    assert_valid(result)
+    starts = [
+        event for event in result.events if event.f in ("leader-start", "follower-start") and event.key == "canary-0"
+    ]
+    assert 4 in {event.node for event in starts}
+
+
+def test_a_campaign_shows_a_missing_wait_in_some_seeds():
+    def verdicts(until):
+        steps = [each for node in (101, 102, 103) for each in (step("format", node), step("start", node, until=until))]
+        spec = spec_of(written(*steps), is_campaign=True).with_schedule([])
+        return {run(replace(spec, seed=seed), is_one_of_many=True).verdict for seed in range(3)}
+
+    assert "invalid" in verdicts("started")
+    assert verdicts("quorum-caught-up") == {"valid"}
+
+
+def test_shrinking_removes_steps_and_keeps_waits_and_the_debugger_finds_them(monkeypatch, capsys):
+    fencepost, wait = in_process(monkeypatch, capsys), step("wait", for_="200ms")
+    schedule = written(step("back-up", 101), wait, step("format", "brokers"), wait, step("start", "brokers"))
+    fencepost("run", "--schedule", schedule)
+    shrunk = json.loads(fencepost("shrink", "--jobs=1", "--json")[1])
+    stored = json.loads(Path(shrunk["run_directory"], "spec.json").read_text())
+    assert [each["do"] for each in stored["procedure"]["steps"]] == ["format", "wait", "start"]
+
+    monkeypatch.setattr(sys, "stdin", io.StringIO("goto step 2\nnext step\ngoto step 4\n"))
+    _, out, error = fencepost("debug", shrunk["run_directory"])
+    assert re.search(r"(?s)step 2.*wait 0.2.*step 3.*start brokers.*the steps 1 to 3", out + error)

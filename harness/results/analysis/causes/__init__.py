@@ -21,6 +21,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from fencepost.checkers.suite.layers import Layer, layer_of
 from fencepost.harness.results.analysis.causes.candidates import Candidates, notable
 from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmatched
@@ -39,7 +40,7 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
-from fencepost.histories.vocabulary import Injected
+from fencepost.histories.vocabulary import Injected, ProcedureEnded
 
 __all__ = ["Cause", "Causes"]
 
@@ -62,7 +63,6 @@ class Causes:
     """
 
     def __init__(self, header: Header, events: Sequence[Event], trace: Trace | None = None) -> None:
-        self._is_procedure = bool(header.steps)
         self._header, self._events, self._trace = header, events, trace
 
     @cached_property
@@ -89,7 +89,7 @@ class Causes:
         needed: a fault's index in the schedule -> whether the violation disappears without that fault.
         """
         try:
-            if self._is_procedure:
+            if _is_about_step(violation):
                 return self._of_procedure(violation, needed or {})
             scope = self.scope(violation)
             ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
@@ -102,7 +102,7 @@ class Causes:
     def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[Step]:
         """Explain a failed operating procedure by its faults, the operator's step and the first bad event."""
         faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
-        indexes = {*faults, *violation.events[:-1]}
+        indexes = {*faults, *violation.events}
         return [
             Step(
                 time_us=event.time_us,
@@ -115,7 +115,7 @@ class Causes:
                 message=None,
             )
             for event in self._events
-            if event.index in indexes
+            if event.index in indexes and not isinstance(event, ProcedureEnded)
         ]
 
     def _dated(self, event: Event) -> str:
@@ -125,7 +125,7 @@ class Causes:
     def before(self, violation: ReportedViolation, steps: Sequence[Step]) -> Situation | None:
         """Return the cluster's state just before the wrong decision among these steps, or None if there is none."""
         try:
-            return None if self._is_procedure else situation(self.history_index, self.scope(violation), steps)
+            return None if _is_about_step(violation) else situation(self.history_index, self.scope(violation), steps)
         except MALFORMED:
             return None
 
@@ -185,3 +185,7 @@ class Causes:
         """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""
         assert self._trace is not None
         return StepChain(self.history_index, self._trace).to(effect)
+
+
+def _is_about_step(violation: ReportedViolation) -> bool:
+    return layer_of(violation.rule, violation.checker) is Layer.PROCEDURE

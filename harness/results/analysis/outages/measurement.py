@@ -21,6 +21,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
+from fencepost.checkers.state.rollbacks import ROLLBACK_EVENTS
 from fencepost.checkers.state.timeline import REPLICA_EVENTS, Timeline
 from fencepost.harness.results.analysis.outages.reachability import Reachability
 from fencepost.histories import vocabulary as ev
@@ -34,7 +35,7 @@ CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "w
 SHORTEST_US = 20_000
 #: Used in place of a setting while a new coordinator is still loading its groups.
 _LOADING = "loading"
-_OF_CONTROLLERS = (*CLAIM_EVENTS, ev.RaftVoters, ev.RaftHighWatermark, ev.MigrationState, ev.MigrationStep)
+_OF_CONTROLLERS = (*CLAIM_EVENTS, ev.RaftVoters, ev.RaftHighWatermark, ev.MigrationState, *ROLLBACK_EVENTS)
 _OF_FAULTS = (ev.Injected, ev.Heal, ev.EndedEarly)
 
 
@@ -45,7 +46,8 @@ class Outage:
     what: one of `SERVICES`.
     key: the topic-partition; None for the controller.
     ended: False if the outage lasted to the end of the run.
-    fault: the kind of the fault that caused it; None if no fault was active at the nodes involved.
+    fault: the kind of the fault that caused it, or else the step of a procedure, such as "step 2 (restart 1)". None if
+        no fault was active at the nodes involved, and no step had begun.
     setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
     """
 
@@ -261,7 +263,7 @@ class _Observer:
     def _update_controller(self, gone: int | None = None) -> None:
         node, reach = self._controller.node, self._reach
         if self._controller.on_zookeeper:
-            quorum, timeout = self._header.zookeepers, "zookeeper.session.timeout.ms"
+            quorum, timeout = self._timeline.ensemble(before=self._index + 1), "zookeeper.session.timeout.ms"
             # It needs a server that can lead a majority, or follow such a leader.
             leaders = [server for server in quorum if reach.runs(server) and reach.reaches_majority(server, quorum)]
             servers = [server for server in quorum if any(reach.connected(server, leader) for leader in leaders)]
@@ -351,9 +353,15 @@ class _Observer:
         elif service in self._served:
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
+            fault = fault or self._last_step()
             self._open[service] = Outage(
                 what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides
             )
+
+    def _last_step(self) -> str | None:
+        """Return the last step of a procedure that did more than wait."""
+        steps = self._timeline.earlier(self._index + 1, ev.StepBegan)
+        return next((step.words for step in steps if step.verb != "wait"), None)
 
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:

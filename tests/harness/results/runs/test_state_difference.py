@@ -16,7 +16,7 @@ from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
-from fencepost.harness.simulation.procedures.execution import execution_of
+from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
@@ -51,7 +51,7 @@ def test_a_run_that_does_not_replay_says_so_and_shows_no_entries() -> None:
     result = failure()
     for start, why in (
         (None, "only its history"),
-        (partial(execution_of, replace(result.spec, bugs=())), "differs from"),
+        (partial(Execution, replace(result.spec, bugs=())), "differs from"),
     ):
         add_state_differences(violations := violations_of(result.results), result.events, start)
         difference = first_of("StateMachineDeterminism", violations).explanation.difference

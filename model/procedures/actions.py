@@ -1,4 +1,4 @@
-"""What an operator does to a cluster, and looks at. The simulated migration and the steps of a procedure share it."""
+"""The operator's basic actions, and its timeout."""
 
 from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.broker.partition_core import LEADER
@@ -13,7 +13,7 @@ class Actions:
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         #: After this time the operator continues with the next node in any case.
-        self._timeout_us = 2 * cluster.config.broker_session_timeout_us + cluster.config.replica_lag_time_max_us
+        self.timeout_us = 2 * cluster.config.broker_session_timeout_us + cluster.config.replica_lag_time_max_us
         self.begin()
 
     def begin(self) -> None:
@@ -27,7 +27,7 @@ class Actions:
     @property
     def has_timed_out(self) -> bool:
         """Whether the operator has waited long enough for a node."""
-        return self._cluster.now_us - self._begun_us > self._timeout_us
+        return self._cluster.now_us - self._begun_us > self.timeout_us
 
     def stop(self, node_id: int) -> bool:
         """Send SIGTERM, or SIGKILL after the timeout. Return whether the process is down."""
@@ -39,10 +39,6 @@ class Actions:
             self._stopping[node_id] = node.incarnation
             self._cluster.shut_down(node_id)
         return not node.running
-
-    def has_stopped(self, node_id: int) -> bool:
-        """Return whether a process is down because of this action or has never run, and not because of a fault."""
-        return self._stopping.get(node_id, -1) == self._cluster.node(node_id).incarnation - 1
 
     def write_znode(self, leader: ZooKeeperServer, operation: DeleteOp | SetDataOp) -> None:
         """Send a write, once to each leader of the ensemble."""

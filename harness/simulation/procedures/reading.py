@@ -7,9 +7,10 @@ from enum import StrEnum
 from typing import Any, TypeVar
 
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole, whole_numbers
+from fencepost.harness.simulation.procedures.nemesis import fault_of, target_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
-from fencepost.model.configuration.checked import read_server_properties
+from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.known import (
     is_known_to_brokers,
@@ -33,8 +34,19 @@ from fencepost.model.procedures.steps import (
 )
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.spellings import stored_times
+from fencepost.nemesis.core.targets import ROLES as TARGET_ROLES
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.administration import AdministrationKind
 
 MOST_STEPS = 200
+#: The faults of administration that are one request. A step of that name has the same fields.
+_REQUESTS = {Action(name): kind for name, kind in KINDS.items() if isinstance(kind, AdministrationKind)}
+#: The other faults of administration that have a step with another name.
+_SYNONYMS: dict[str, dict[str, str]] = {
+    "add-controller": {"do": Action.ADD_VOTER},
+    "remove-controller": {"do": Action.REMOVE_VOTER},
+    "add-broker": {"do": Action.ADD, "as": Role.BROKER},
+}
 #: An action -> the fields that it needs, and those that it may have.
 _FIELDS: dict[Action, tuple[tuple[str, ...], tuple[str, ...]]] = {
     **dict.fromkeys(Action, (("node",), ())),
@@ -48,6 +60,7 @@ _FIELDS: dict[Action, tuple[tuple[str, ...], tuple[str, ...]]] = {
     Action.SET_ZNODE: (("path", "value"), ()),
     Action.DELETE_ZNODE: (("path",), ()),
     Action.WAIT: ((), ("until", "for", "for_us")),
+    **{action: (kind.needs, kind.may) for action, kind in _REQUESTS.items()},
 }
 _IDS = r"\d{1,9}(?:@[\w.:\[\]-]+)?(?:, ?\d{1,9}(?:@[\w.:\[\]-]+)?)*"
 _PATH = r"(?:/[\w.<>-]+)+"
@@ -97,6 +110,8 @@ def stored_procedure(data: Any, where: str) -> Procedure:
         cluster_id=reader.take("cluster_id", is_a(str, "a text"), procedure.cluster_id),
         chroot=reader.take("chroot", is_a(str, "a text"), ""),
         checks_stored_voters=reader.take("checks_stored_voters", is_a(bool, "true or false"), False),
+        varies_starts=reader.take("varies_starts", is_a(bool, "true or false"), False),
+        load_period_us=reader.take("load_period_us", whole(0), 0),
     )
     reader.finish()
     return procedure
@@ -128,12 +143,19 @@ class StepReader:
     def _step(self, data: Any, where: str) -> Step:
         if not isinstance(data, dict) or "do" not in data:
             raise InputError(f'{where}: must be an object with "do", such as {{"do": "restart", "node": 1}}')
+        data = {**data, **_SYNONYMS.get(str(data["do"]), {})}
+        if "target" in data and "node" not in data:
+            data["node"] = data.pop("target")
         action = _named(Action, data["do"], f"{where}: do")
         _check_fields(action, data, where)
+        if action in _REQUESTS:
+            return _request(action, data, where)
+        nodes = _nodes(data["node"], where) if "node" in data else ()
         reader = FieldReader(stored_times(data, {"for": "for_us"}, where), where, "the step")
         step = Step(
             action,
-            nodes=_nodes(data["node"], where) if "node" in data else (),
+            nodes=nodes or (),
+            target=data["node"] if nodes is None else "",
             settings=self._settings(data.get("settings", {}), where),
             role=_named(Role, data["as"], f"{where}: as") if "as" in data else None,
             until=_named(Condition, data["until"], f"{where}: until") if "until" in data else None,
@@ -203,13 +225,26 @@ def _check_fields(action: Action, data: Mapping[str, Any], where: str) -> None:
             raise InputError(f'{where}: {action} needs the field "{name}"')
 
 
-def _nodes(value: Any, where: str) -> tuple[int, ...] | Group:
+def _request(action: Action, data: Mapping[str, Any], where: str) -> Step:
+    step = Step(action, request={name: value for name, value in data.items() if name not in ("do", "comment")})
+    if (setting := fault_of(step, where).setting) is not None:
+        name, _, value = setting.partition("=")
+        read_topic_properties([Property(name, value, f"{where}: setting")])
+    return step
+
+
+def _nodes(value: Any, where: str) -> tuple[int, ...] | Group | None:
+    """Read the field `node`. Return None if it is the target of a fault, such as "leader orders-0"."""
     node_ids = [value] if type(value) is int else value
     if node_ids and whole_numbers(node_ids) is None:
         return tuple(dict.fromkeys(node_ids))
-    if value not in list(Group):
-        raise InputError(f"{where}: node is {value!r:.60}; give an id, a list of ids, or one of {', '.join(Group)}")
-    return Group(value)
+    if value in list(Group):
+        return Group(value)
+    if not isinstance(value, str) or not set(value.lower().split()[:1]) & {*TARGET_ROLES, "active", "standby"}:
+        choices = f'an id, a list of ids, a target such as "leader orders-0", or one of {", ".join(Group)}'
+        raise InputError(f"{where}: node is {value!r:.60}; give {choices}")
+    target_of(value, f"{where}: node")
+    return None
 
 
 def _znode_value(path: str, value: Any, where: str) -> str | Mapping[str, Any]:

@@ -1,15 +1,18 @@
 """Refuses a procedure that does not fit its cluster. What Kafka itself would refuse is left to the run."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
+from fencepost.harness.simulation.procedures.nemesis import target_of
+from fencepost.harness.simulation.procedures.reading import is_of_zookeeper
 from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.step_reading import is_of_zookeeper
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.procedures.operator import OF_FORMER_NODES
 from fencepost.model.procedures.settings import (
     ROLES,
     SERVER_LISTS,
@@ -18,7 +21,7 @@ from fencepost.model.procedures.settings import (
     listed_ids,
     settings_of_new,
 )
-from fencepost.model.procedures.steps import Action, Changes, Condition, Group, Role, Step
+from fencepost.model.procedures.steps import REMOVALS, Action, Changes, Condition, Group, Role, Step
 from fencepost.nemesis.kinds import KINDS
 
 _MOST_NODES = 60
@@ -50,17 +53,20 @@ def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, 
         at_step = f"{where}: step {number}"
         _check_mode(step, spec.mode, at_step)
         node_ids = _candidates(step.nodes, present) if isinstance(step.nodes, Group) else step.nodes
+        if step.target:
+            node_ids = _fitting(
+                target_of(step.target, at_step), nodes if step.action in OF_FORMER_NODES else present, at_step
+            )
+        _check_known(step.request.get("replicas") or (), present, at_step)
         if step.role is not None:
             _check_new(step, present, at_step)
             present |= dict.fromkeys(node_ids, settings_of_new(step.role, nodes))
-        _check_known(
-            [*node_ids, *step.initial_voters], nodes if step.action is Action.REMOVE_VOTER else present, at_step
-        )
+        _check_known([*node_ids, *step.initial_voters], nodes if step.action in OF_FORMER_NODES else present, at_step)
         for node_id in (node_id for node_id in node_ids if node_id in present):
             nodes[node_id] = present[node_id] = present[node_id].changed(step.settings)
             _check_settings(spec, nodes[node_id], step.settings, f"{at_step}: node {node_id}")
             yield node_id, nodes[node_id]
-            if step.action is Action.REMOVE and step.nodes in (
+            if step.action in REMOVALS and step.nodes in (
                 node_ids,
                 Group.BROKERS,
                 Group.CONTROLLERS,
@@ -70,16 +76,14 @@ def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, 
 
 
 def check_procedure(spec: RunSpec, where: str) -> None:
-    """Raise InputError for a step, a fault or a workload that the procedure cannot have."""
+    """Raise InputError for a step or a fault that the procedure cannot have."""
     if len(dict(all_settings(spec, where))) > _MOST_NODES:
         raise InputError(f"{where}: a procedure can have at most {_MOST_NODES} nodes; add fewer")
-    if spec.workload or spec.workload_kind not in ("", "plain") or spec.consumer_config:
-        raise InputError(
-            f"{where}: a procedure has its own workload of writes, commits and new topics; leave yours out"
-        )
     for index, fault in enumerate(spec.schedule):
-        if KINDS[fault.kind].plane == "administration":
-            raise InputError(f"{where}: fault {index}: {fault.kind} is an operator's action; in a procedure, use steps")
+        if KINDS[fault.kind].modes == ("migration",):
+            raise InputError(
+                f"{where}: fault {index}: {fault.kind} steers a generated migration; in a procedure, use steps"
+            )
 
 
 def _candidates(group: Group, nodes: dict[int, NodeSettings]) -> list[int]:
@@ -90,6 +94,17 @@ def _candidates(group: Group, nodes: dict[int, NodeSettings]) -> list[int]:
     return brokers if group is Group.BROKERS else controllers or brokers
 
 
+def _fitting(target: Mapping[str, Any], nodes: dict[int, NodeSettings], where: str) -> list[int]:
+    """Return the nodes that a target can mean."""
+    role = target.get("type", target["role"])
+    group = Group.ZOOKEEPERS if "zookeeper" in role else Group.CONTROLLERS if "controller" in role else Group.BROKERS
+    candidates = list(nodes) if role == "node" else _candidates(group, nodes)
+    fitting = [node_id for node_id in candidates if target.get("id", node_id) == node_id]
+    if not fitting:
+        raise InputError(f"{where}: there is no such {role}; the nodes are {', '.join(map(str, sorted(nodes)))}")
+    return fitting
+
+
 def _check_known(node_ids: Sequence[int], nodes: dict[int, NodeSettings], where: str) -> None:
     for node_id in node_ids:
         if node_id not in nodes:
@@ -97,8 +112,8 @@ def _check_known(node_ids: Sequence[int], nodes: dict[int, NodeSettings], where:
 
 
 def _check_new(step: Step, nodes: dict[int, NodeSettings], where: str) -> None:
-    if isinstance(step.nodes, Group):
-        raise InputError(f"{where}: add needs the ids of the new nodes, not {step.nodes}")
+    if isinstance(step.nodes, Group) or step.target:
+        raise InputError(f"{where}: add needs the ids of the new nodes, not {step.nodes or step.target}")
     for node_id in step.nodes:
         if node_id in nodes:
             raise InputError(f"{where}: node {node_id} exists already; start it, or give another id")
@@ -117,11 +132,11 @@ def _check_mode(step: Step, mode: Mode, where: str) -> None:
     modes = ["kraft", "zk", "migration"]
     if step.action is Action.STOP_QUORUM or step.until is Condition.DUAL_WRITES:
         modes = ["migration"]
-    elif step.action in (Action.ADD_VOTER, Action.REMOVE_VOTER) or step.initial_voters:
+    elif step.action in (Action.ADD_VOTER, Action.REMOVE_VOTER, Action.MOVE_CONTROLLER) or step.initial_voters:
         modes = ["kraft"]
     elif step.path or step.role is Role.ZOOKEEPER or step.nodes in (Group.ZOOKEEPERS, Group.ZOOKEEPER_LEADER):
         modes = ["zk", "migration"]
-    elif step.nodes in (Group.CONTROLLERS, Group.STANDBY_CONTROLLERS):
+    elif step.nodes in (Group.CONTROLLERS, Group.STANDBY_CONTROLLERS) or step.action is Action.UNREGISTER_BROKER:
         modes = ["kraft", "migration"]
     if mode not in modes:
         raise InputError(f'{where}: {step.words} needs the "mode" {" or ".join(modes)}, and this run has {mode}')

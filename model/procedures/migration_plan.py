@@ -1,4 +1,4 @@
-"""The simulated operator who performs a migration (docs/ops.html, "ZooKeeper to KRaft Migration").
+"""Chooses the operator's steps in a generated migration (docs/ops.html, "ZooKeeper to KRaft Migration").
 
 1. Start the controllers, with the migration enabled.
 2. Restart each broker, still in ZooKeeper mode, with the migration enabled.
@@ -17,26 +17,31 @@ The operator pauses between steps until `until_us`. After that, the remaining st
 
 from typing import Any
 
-from fencepost.model.kernel.composition import Composer
+from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER, MixedCluster
-from fencepost.model.migration.steps import (
+from fencepost.model.migration.rollback import QuorumRemoval
+from fencepost.model.procedures.migration_steps import (
     AWAIT,
     DELETE,
     FINALISE,
     REMOVE,
     REMOVE_ALL,
+    SETTINGS_AT,
     START,
-    Steps,
+    stage_of,
 )
+from fencepost.model.procedures.operator import Operator
+from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Step
+from fencepost.model.zk_controller import znodes
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
 EARLY_ROLLBACK = (ZOOKEEPER, REMOVE)
 LATE_ROLLBACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
 #: The late rollback in the wrong order: the brokers leave before the quorum is removed.
 HASTY_ROLLBACK = (AWAIT, ZOOKEEPER, REMOVE_ALL, DELETE)
-_BROKER_STEPS = (ZOOKEEPER, HYBRID, KRAFT)
+_BROKER_STAGES = (ZOOKEEPER, HYBRID, KRAFT)
 #: The steps that concern the quorum as a whole.
-_QUORUM_STEPS = (AWAIT, REMOVE_ALL, DELETE)
+_QUORUM_STAGES = (AWAIT, REMOVE_ALL, DELETE)
 
 #: The operator's polling interval.
 _POLL_US = 20_000
@@ -44,20 +49,23 @@ _POLL_US = 20_000
 _PAUSES = 16
 
 
-class Operator(Steps):
-    """Works through the phases, in each of them node by node."""
+class MigrationPlan:
+    """Works through the phases, in each of them node by node. Faults can change the plan while it runs."""
 
-    def __init__(self, cluster: MixedCluster, until_us: int, composer: Composer) -> None:
-        super().__init__(cluster, composer)
+    def __init__(self, cluster: MixedCluster, operator: Operator, until_us: int) -> None:
+        self._cluster, self._operator = cluster, operator
         self._until_us = until_us
         self._stream = cluster.simulation.streams("operator")
         self._phases: tuple[str, ...] = PHASES
         self._phase = 0
         #: The phases of a requested rollback that has not begun yet.
         self._requested_rollback: tuple[str, ...] = ()
-        #: The current node and step.
+        #: The current node, and the steps that follow the operator's current one.
         self._node: int | None = None
-        self._step = START
+        self._later_steps: list[Step] = []
+        self._rolls_back = False
+        #: The brokers that were restarted in KRaft mode prematurely.
+        self._too_early: dict[int, None] = {}
         #: The nodes that are done in this phase.
         self._done_nodes: dict[int, None] = {}
         #: The brokers that the operator forgets. The key None suspends all steps.
@@ -88,7 +96,7 @@ class Operator(Steps):
         is_early = not self._is_quorum_in_control() and any(
             self._mode_of(broker_id) == ZOOKEEPER
             for broker_id in self._cluster.brokers
-            if broker_id != self._node or self._is_rushed
+            if broker_id != self._node or broker_id in self._rushed
         )
         self._requested_rollback = EARLY_ROLLBACK if is_early else HASTY_ROLLBACK if is_hasty else LATE_ROLLBACK
         return None
@@ -107,7 +115,7 @@ class Operator(Steps):
         if not rushed:
             del self._rushed[broker_id]
             self._request_revisit()
-        elif self._cluster.mode_of(broker_id) != ZOOKEEPER or broker_id == self._node or broker_id in self._rushed:
+        elif self._stage_of(broker_id) != ZOOKEEPER or broker_id == self._node or broker_id in self._rushed:
             return "the broker has been restarted already"
         else:
             self._rushed[broker_id] = None
@@ -134,7 +142,7 @@ class Operator(Steps):
         """The mode of a broker that is added now."""
         if self._rolls_back:
             return HYBRID if HYBRID in self._phases[self._phase :] else ZOOKEEPER
-        if self._is_finalised or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
+        if self._is_finalised or any(self._mode_of(node_id) == KRAFT for node_id in self._operator.hosts.nodes):
             return KRAFT
         is_early = self._phases[self._phase : self._phase + 1] == (START,) or self._requested_rollback is EARLY_ROLLBACK
         return ZOOKEEPER if is_early else HYBRID
@@ -152,7 +160,7 @@ class Operator(Steps):
             if None not in self._held:
                 self._begin_requested_rollback()
                 self._begin_next()
-        elif self._is_finished(self._step, self._node):
+        elif self._advance():
             self._done_nodes[self._node] = None
             self._node = None
             if self._phases[self._phase] != REMOVE_ALL:  # no pause while the cluster has no controller
@@ -168,33 +176,72 @@ class Operator(Steps):
 
     def _begin_next(self) -> None:
         """Move to the next node of the phase, or to the next phase."""
-        cluster, step = self._cluster, self._phases[self._phase]
+        step = self._phases[self._phase]
         left = [node_id for node_id in self._nodes(step) if node_id not in self._done_nodes]
-        if step in _BROKER_STEPS:
+        if step in _BROKER_STAGES:
             left.sort(key=lambda node_id: self._is_set_up(step, node_id))
         self._node = left[0] if left else None
         if self._node is None:
             self._phase += 1
             self._done_nodes.clear()
             return
-        self._actions.begin()
-        self._is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
-        self._step = KRAFT if self._is_rushed else step
-        for broker in cluster.nodes.values():
-            if broker.running:
-                broker.observe_caches()
-        cluster.recorder.observe(
-            cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None
-        )
-        probes = cluster.simulation.scheduler.probes
-        if probes is not None and "migration-step" in probes.observations and self._node is not None:
-            probes.observed("migration-step", self._node)
+        is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
+        stage = KRAFT if is_rushed else step
+        self._operator.announce_stage(stage, self._node)
+        first, *self._later_steps = self._steps_of(stage, self._node)
+        if is_rushed and first.action is Action.RESTART:
+            self._too_early[self._node] = None
+        self._operator.begin(first)
+
+    def _advance(self) -> bool:
+        """Let the operator work, and return whether the current node is done."""
+        while self._operator.advance() is None:
+            if not self._later_steps:
+                # Once the quorum is in control, such a broker has no replicas, or the quorum would have waited.
+                is_awaited = self._phases[self._phase] == AWAIT
+                self._too_early = {
+                    node: None for node in self._too_early if self._stage_of(node) == KRAFT and not is_awaited
+                }
+                return True
+            self._operator.begin(self._later_steps.pop(0))
+        return False
+
+    def _steps_of(self, stage: str, node_id: int) -> list[Step]:
+        if stage == START:
+            return [Step(Action.START, (node_id,), until=Condition.STARTED)]
+        if stage == AWAIT:
+            return [Step(Action.WAIT, until=Condition.STARTED if self._is_finalised else Condition.DUAL_WRITES)]
+        if stage in (REMOVE, REMOVE_ALL):
+            return [Step(Action.STOP, (node_id,)) if stage == REMOVE else Step(Action.STOP_QUORUM)]
+        if stage == DELETE:
+            steps = [Step(Action.DELETE_ZNODE, path=path) for path in (znodes.CONTROLLER, znodes.MIGRATION)]
+            if self._cluster.composer(QuorumRemoval)(self._cluster).must_compare_epochs():
+                steps.insert(0, Step(Action.SET_ZNODE, path=znodes.CONTROLLER_EPOCH, value=ABOVE_QUORUM))
+            return steps
+        action = Action.WAIT if self._is_set_up(stage, node_id) else Action.RESTART
+        return [Step(action, (node_id,), SETTINGS_AT[stage], until=Condition.FULL_ISRS, may_time_out=True)]
+
+    def _stage_of(self, node_id: int) -> str:
+        return stage_of(self._operator.hosts.nodes[node_id].settings)
+
+    def _mode_of(self, broker_id: int) -> str:
+        """Return a broker's mode. A premature KRaft broker counts as not migrated, because the quorum rejects it."""
+        mode = self._stage_of(broker_id)
+        return ZOOKEEPER if mode == KRAFT and broker_id in self._too_early else mode
+
+    def _is_set_up(self, stage: str, node_id: int) -> bool:
+        is_ahead = self._mode_of(node_id) == KRAFT and stage == HYBRID and not self._rolls_back
+        return is_ahead or self._stage_of(node_id) == stage
+
+    def _is_quorum_in_control(self) -> bool:
+        drivers = (node.driver for node in self._cluster.migration_controllers.values())
+        return any(driver is not None and driver.state == DUAL_WRITE for driver in drivers)
 
     def _nodes(self, step: str) -> tuple[int, ...]:
         """Return the nodes of a phase. The first controller stands for the whole quorum."""
         controllers = self._cluster.controllers
         brokers = tuple(broker_id for broker_id in self._cluster.brokers if broker_id not in self._held)
-        return brokers if step in _BROKER_STEPS else controllers[:1] if step in _QUORUM_STEPS else controllers
+        return brokers if step in _BROKER_STAGES else controllers[:1] if step in _QUORUM_STAGES else controllers
 
     def _pause_us(self) -> int:
         longest_us = self._until_us // _PAUSES

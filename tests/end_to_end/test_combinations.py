@@ -1,0 +1,157 @@
+"""Each way to start a simulated run, with each option, and each reader of the stored run.
+
+A cell plants a failure through its option. The run and all readers must show it, unless the cell is refused. Without
+the option, the same start passes.
+"""
+
+import io
+import json
+import re
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+from command_line import in_process
+from plugged_pytest import failures
+
+CHANGE = """
+from fencepost.plugin import Partition
+
+class CommitsAlone(Partition):
+    def counts_for_high_watermark(self, replica):
+        return False
+"""
+#: With this flaw of ZooKeeper mode, one of two concurrent changes of a topic's settings is lost.
+FLAW, LOST_SETTING = "ZK-LOST-SETTING", "(DeletionRequested|MetadataWritesLinearizable)"
+WRITE = {"client": 1, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1, "idempotent": True}
+OPERATIONS = [
+    {"at_us": 1_500_000 + 50_000 * turn, **operation}
+    for turn in range(6)
+    for operation in (
+        {"client": 0, "f": "alter-config", "key": "orders", "name": "retention.ms", "value": f"90000{turn}"},
+        {"client": 1, "f": "alter-config", "key": "orders", "name": "segment.ms", "value": f"80000{turn}"},
+        WRITE,
+    )
+]
+RULE = """
+from fencepost import user_rule
+
+@user_rule
+def nothing_is_planted(events, check):
+    "Nobody writes to the topic planted."
+    for event in events:
+        if event.f == "produce" and event.type == "ok":
+            check(event.key != "planted-0", event, "It was written.")
+"""
+
+
+@dataclass
+class Plant:
+    """A pattern of the broken rule, and the options that break it, by the names of the marker's arguments."""
+
+    rule: str | None
+    options: dict[str, object] = field(default_factory=dict)
+
+
+PLANTS = {
+    "bug": Plant(LOST_SETTING, {"bug": FLAW}),
+    "as released": Plant(LOST_SETTING, {"as_released": True}),
+    "plugin": Plant("LeaderCandidateCompleteness", {"plugin": "change.py"}),
+    "workload file": Plant("nothing_is_planted", {"workload": "planted.json", "plugin": "rule.py"}),
+    "nothing": Plant(None),
+}
+COMMANDS = {
+    "seed": ["--seed=2", "--duration=8s", "--faults=kill"],
+    "scenario": ["--schedule=zombie-controller"],
+    "procedure": ["--schedule=steps.json"],
+}
+STEPS = f"""
+import pytest
+from hypothesis import Phase, settings
+from hypothesis.stateful import initialize
+from fencepost.testing import ClusterMachine
+
+def take_steps(live):
+    for operation in {OPERATIONS!r}:
+        live.operate(**operation)
+    live.wait("1s")
+"""
+TESTS = {
+    "stepped test": """
+def test_steps(cluster):
+    live = cluster.start()
+    take_steps(live)
+    live.finish().assert_valid()
+""",
+    "state machine": """
+class Machine(ClusterMachine):
+    inject = None
+    begin = initialize()(take_steps)
+
+TestMachine = Machine.TestCase
+TestMachine.settings = settings(max_examples=1, stateful_step_count=2, deadline=None, phases=[Phase.generate])
+""",
+}
+REFUSED = {(start, "workload file"): "planted.json" for start in TESTS}
+SAMPLE = [("procedure", "as released"), ("seed", "plugin")]
+CELLS = [
+    pytest.param(start, plant, marks=[pytest.mark.soak] * ((start, plant) not in SAMPLE))
+    for start in (*COMMANDS, *TESTS)
+    for plant in PLANTS
+]
+
+
+@pytest.fixture
+def fencepost(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    steps = [{"do": "wait", "for": "2s"}, {"do": "restart", "node": 1}]
+    Path("steps.json").write_text(json.dumps({"mode": "zk", "steps": steps}))
+    Path("operations.json").write_text(json.dumps(OPERATIONS))
+    Path("planted.json").write_text(json.dumps([*OPERATIONS, WRITE | {"at": "2s", "topic": "planted"}]))
+    Path("change.py").write_text(CHANGE)
+    Path("rule.py").write_text(RULE)
+    return in_process(monkeypatch, capsys)
+
+
+def flags(options):
+    return [f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}") for name, value in options.items()]
+
+
+def failure_of(start, options, fencepost):
+    """Start the run. Return what it printed, or nothing if it passed."""
+    if start in TESTS:
+        marker = f"pytestmark = pytest.mark.fencepost(mode='zk', **{options!r})"
+        return "".join(failures(Path.cwd(), STEPS + marker + TESTS[start]).values())
+    code, out, error = fencepost(
+        "run", "--mode=zk", *COMMANDS[start], *flags({"workload": "operations.json"} | options)
+    )
+    return out + error if code else ""
+
+
+@pytest.mark.parametrize(("start", "plant"), CELLS)
+def test_a_planted_failure_shows_everywhere(start, plant, fencepost, monkeypatch):
+    rule, options = PLANTS[plant].rule, PLANTS[plant].options
+    failure = failure_of(start, options, fencepost)
+    if rule is None:
+        assert not failure
+        return
+    if (start, plant) in REFUSED:
+        assert REFUSED[start, plant] in failure
+        return
+    assert re.search(rule, failure), failure
+    directory = re.search(r"fencepost (?:replay|debug) (\S+)", failure)[1]
+    plugin = flags({name: value for name, value in options.items() if name == "plugin"})
+
+    for reader in (["check"], ["replay"], ["shrink", "--budget=2s", "--jobs=1"]):
+        _, out, error = fencepost(*reader, directory, *plugin)
+        assert re.search(f"INVALID.*{rule}", out), (reader, out, error)
+
+    page = Path(directory, "report.html")
+    page.unlink(missing_ok=True)
+    fencepost("report", directory)
+    assert re.search(r'"verdict": ?"(\w+)"', page.read_text())[1] == "invalid"
+
+    monkeypatch.setattr(sys, "stdin", io.StringIO("goto 0.9s\nwhat-if num.partitions=2\n"))
+    _, out, error = fencepost("debug", directory, *plugin)
+    assert re.search(f"changed +INVALID.*{rule}", out), out + error
