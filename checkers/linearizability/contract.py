@@ -102,7 +102,13 @@ class Contract:
         if isinstance(after, Inconsistent):
             return after
         for member in self._flagged.members(after):
-            if type(flag_of(member)) is bool and not self._flagged.is_state(member, state, operation):
+            flag = flag_of(member)
+            if flag is Inconsistent or isinstance(flag, Inconsistent):
+                raise ModelError(
+                    f"model {self.model.name}: `step` returned Inconsistent as a state for {operation.words():.80}; to "
+                    "reject an operation, return Inconsistent(reason), with a reason and outside any list or tuple"
+                )
+            if type(flag) is bool and not self._flagged.is_state(member, state, operation):
                 raise ModelError(
                     f"model {self.model.name}: `step` returned {member!r:.60} for {operation.words():.80}; return only "
                     "the next state, or Inconsistent(reason) to reject an operation; if this is a state, let `init` "

@@ -145,3 +145,11 @@ def test_a_nondeterministic_model_has_the_optional_methods(engine: Any) -> None:
     assert linearizable(history, Nondeterministic(choice), engine=engine).words().endswith("no next state for it")
     with pytest.raises(ValueError, match="readonly, but"):
         linearizable(history, Nondeterministic(Given([0], lambda *_: [1], readonly=lambda _: True)), engine=engine)
+
+
+@pytest.mark.parametrize("rejection", [Inconsistent, (NO, 0), [NO], [0, NO]])
+def test_a_misplaced_inconsistent_is_not_a_state(engine: Any, rejection: Any) -> None:
+    has_choices = isinstance(rejection, list)
+    model: Any = Given([0] if has_choices else 0, lambda *_: rejection)
+    with pytest.raises(ValueError, match="returned Inconsistent as a state"):
+        linearizable(in_turn(("f",)), Nondeterministic(model) if has_choices else model, engine=engine)
