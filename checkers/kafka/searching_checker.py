@@ -49,7 +49,8 @@ class SearchingChecker(BaseChecker):
             requests = {(one.process, one.call) for one in operations if one.process != LOG_PROCESS}
             self.claim_of(rule).count(Count.LINEARIZED_OPERATIONS, len(requests))
         analysis = linearizable(operations, model, budget=WorkBudget(_MAX_CONFIGURATIONS))
-        for _, counterexample in analysis.counterexamples:
+        if analysis.counterexamples:
+            _, counterexample = analysis.counterexamples[0]
             return FailedSearch(key, sorted(operations, key=lambda operation: operation.call), model, counterexample)
         if not analysis:
             self.gap(f"the search for a linearization of {key} reached its limit")

@@ -162,7 +162,9 @@ class BrokerCaches(RowChecker):
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
-        for change in changes.partitions if (changes := self.state.metadata.changes) else ():
+        if (changes := self.state.metadata.changes) is None:
+            return
+        for change in changes.partitions:
             if (state := change.after) is not None:
                 self._committed.add((change.partition, state.leader, state.leader_epoch, frozenset(state.isr)))
 

@@ -95,8 +95,9 @@ class Handover(MigrationChecker):
         if event.node in self._ensemble:
             for offset, kind, fields in event.records:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
-                for entry, value in entries_of(kind, fields) if self._claim else ():
-                    self._since_claim.setdefault(entry, []).append(value)
+                if self._claim is not None:
+                    for entry, value in entries_of(kind, fields):
+                        self._since_claim.setdefault(entry, []).append(value)
                 if kind == "TopicRecord" and self._created.get(fields["name"], ("",))[0] != fields["topic_id"]:
                     self._created[fields["name"]] = fields["topic_id"], event.index
         elif event.role == "controller" and not self._has_taken_over:

@@ -78,14 +78,14 @@ class RequestPaths:
         if completion is None:
             return Attempts(None, NOW)
         is_refused = completion.error in _REFUSALS
-        own = 0 if completion.type == FAIL else max(0, completion.open_attempts - is_refused)
+        own = 0 if completion.type == FAIL else max(0, completion.open_attempts - (1 if is_refused else 0))
         until = NOW if own else completion.index
         if not self._has_resends:
             return Attempts(0 if completion.type == FAIL and not self._is_growth(request) else None, until)
         resends = len(list(self._forwards(ev.ForwardUnanswered, request, until)))
         # In ZooKeeper these take several steps, and can be refused after a write.
         has_steps = self._is_growth(request) or (is_refused and isinstance(completion, ev.CreateTopic))
-        number = own + resends + (has_steps and bool(self._header.zookeepers))
+        number = own + resends + (1 if has_steps and self._header.zookeepers else 0)
         return Attempts(number, NOW if resends and completion.may_act_later else until)
 
     @staticmethod

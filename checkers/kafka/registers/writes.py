@@ -138,12 +138,13 @@ class MetadataEntries(SearchingChecker):
         effects = Effects(self._registers, self._paths.is_on_zookeeper)
         writes: dict[Entry, list[Operation]] = {entry: [] for entry in self._registers}
         for request in self._requests.values():
-            for effect in effects.of(request.invocation, request.success) if request.success else ():
-                if request.end in period and not effect.is_deferred:
-                    operations = [self._acknowledged(request, effect)]
-                else:
-                    operations = self._optional(request, effect, Attempts(1, request.end))
-                writes.setdefault(effect.entry, []).extend(operations)
+            if request.success:
+                for effect in effects.of(request.invocation, request.success):
+                    operations = writes.setdefault(effect.entry, [])
+                    if request.end in period and not effect.is_deferred:
+                        operations.append(self._acknowledged(request, effect))
+                    else:
+                        operations += self._optional(request, effect, Attempts(1, request.end))
             attempts = self._paths.unacknowledged(request)
             if attempts.number != 0 or (request.success and self.header.zookeepers):
                 for effect in effects.of(request.invocation, None):
