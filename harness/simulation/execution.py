@@ -14,7 +14,6 @@ from functools import partial
 from typing import Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.early_heal import with_earlier_heal
 from fencepost.harness.simulation.generated_cluster import given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
@@ -203,7 +202,7 @@ class Execution:
             self._plan_recovery(now_us)
             self._next_check_us = max(self._next_check_us, now_us + self._recovery_us["brokers"])
             for client in self.cluster.clients if now_us < planned_us or self._slower_us else ():
-                client.reload(with_earlier_heal(client.remaining, planned_us, now_us, self._slower_us))
+                client.reload(self._steps.after_heal(client.remaining, self._slower_us))
             self._schedule_end_of_load()
         self.injector.heal(self.phases.final_us - self.phases.heal_us, self._retired)
 

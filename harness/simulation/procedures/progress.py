@@ -3,14 +3,16 @@
 A step is given up when it has got no further for the whole recovery time, and no fault was active or due in that time.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from operator import attrgetter
 from typing import Any
 
+from fencepost.harness.simulation.early_heal import with_earlier_heal
 from fencepost.harness.simulation.procedures.workload import canary_keys
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import services_us
 from fencepost.histories.event import OK
 from fencepost.histories.vocabulary import ClusterHealth, ProcedureEnded
 from fencepost.histories.workload import Op
@@ -52,9 +54,9 @@ class ProcedureProgress:
         load = [operation for operation in spec.operations if operation.at_us < times.heal_us]
         self._repeated = [operation for operation in load if operation.at_us < period_us and not operation.retry]
         self._load_ends_us = period_us
-        self._last_operation_us = max(
-            (operation.at_us for operation in load if operation.at_us >= period_us), default=0
-        )
+        # As in any run, the last written operations fall into the recovery period, where they must succeed.
+        last_us = max((operation.at_us for operation in load if operation.at_us >= period_us), default=0)
+        self._earliest_heal_us = last_us - (services_us(times) - times.heal_us)
         #: The canary's writes and commits that have not succeeded yet, among so many events.
         self._unserved, self._events_seen = canary_keys(self._repeated), 0
         self._poll_us = max(1_000, self._cluster.config.broker_session_timeout_us // _POLLS_PER_SESSION)
@@ -111,7 +113,7 @@ class ProcedureProgress:
                 operator.begin(steps[self.done], self.done + 1)
         elif self._stage is _Stage.REST:
             starts_us = (node.catches_up_us for node in self._hosts.nodes.values())
-            if now_us > max(self._last_fault_us, self._last_operation_us, *starts_us):
+            if now_us > max(self._last_fault_us, self._earliest_heal_us, *starts_us):
                 self._heal()
         waited_us = now_us - max(operator.progress_us, self._last_fault_us)
         if obstacle and waited_us > self._times.final_us - self._times.heal_us:
@@ -126,6 +128,15 @@ class ProcedureProgress:
         # A written workload has no canary, so it gets the usual warm-up.
         is_early = not self._repeated and self._cluster.now_us < self._times.faults_us
         return "not all nodes are ready" if is_early or not health.holds(Condition.READY) else None
+
+    def after_heal(self, remaining: Sequence[Op], slower_us: int) -> list[Op]:
+        """Return a client's operations after a heal at this moment. Written ones keep their times; the load ends."""
+        planned_us = self._times.heal_us
+        written_until_us = 0 if self._repeated else planned_us
+        written = [operation for operation in remaining if operation.at_us < written_until_us]
+        others = [operation for operation in remaining if operation.at_us >= written_until_us]
+        moved = with_earlier_heal(others, planned_us, self._cluster.now_us, slower_us)
+        return sorted([*written, *moved], key=attrgetter("at_us"))
 
     def record_end(self) -> None:
         """Record how far the steps have come, and what each node knows at the end of the run."""

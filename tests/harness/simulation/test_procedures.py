@@ -268,7 +268,9 @@ def with_one_wait(spec: RunSpec) -> RunSpec:
     return replace(spec, procedure=procedure, duration_us=spec.duration_us + 60_000_000)
 
 
-@pytest.mark.parametrize("bug", soak_after(2, ["ZOMBIE-CTRL", "KAFKA-5376", "KAFKA-16030", "KAFKA-16530"]))
+@pytest.mark.parametrize(
+    "bug", soak_after(2, ["ZOMBIE-CTRL", "KAFKA-10614", "KAFKA-9666", "KAFKA-16030", "KAFKA-16530"])
+)
 def test_a_wait_hides_no_bug(bug):
     broken = {rule for rule, _ in findings(run(with_one_wait(bug_reproduction(bug).run)))}
     assert broken & set(all_bugs()[bug].rules)
