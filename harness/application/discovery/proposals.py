@@ -11,6 +11,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.toml_lines import comment
 from fencepost.harness.application.effects.expected import Effect, ExpectedEffects, ServiceInput
+from fencepost.harness.application.effects.numbers import is_counted
 from fencepost.harness.application.effects.places import Demand, Kind, PerInput, kind_of
 from fencepost.harness.application.effects.traces import REQUESTS
 
@@ -72,7 +73,7 @@ def _lines_of(place: str, has_others: bool, discovery: Discovery, deployment: De
         line = effects_line(place, Demand.REQUIRED)
         yield comment(f'{line}  # or "optional"') if is_doubtful else line
     is_open = demands.of(place) in (None, Demand.REQUIRED) and demands.per_input(place) is None
-    if is_state or not is_open or any(effect.keeps_last for effect in own):
+    if is_state or not is_open or not is_counted(place, demands) or any(effect.keeps_last for effect in own):
         return
     line = number_line(place, str(_number_of(own)))
     if is_doubtful or any(effect.copies for effect in own) or not _has_seen_all_samples(discovery):

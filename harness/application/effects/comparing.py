@@ -101,7 +101,7 @@ class Comparison(RunView):
 
     def _pipeline(self, effect: Effect, hashed: Callable[[int], str]) -> FoundPipeline:
         due = effect.due(self.traces).union(self.stale.get(effect.place, ()))
-        most_items = None if all(map(is_counted, (effect, *effect.alternatives))) else 1
+        most_items = None if all(is_counted(place, self.demands) for place in effect.places) else 1
         routes = (effect, *effect.alternatives) if effect.alternatives else ()
         return FoundPipeline(
             service=effect.consumer.service,
@@ -162,7 +162,7 @@ class Comparison(RunView):
         given = self.traces.given(effect.consumer.source)
         reached = effect.reached(self.traces)
         has_extra = any(len(reached.get(number, ())) > effect.most * len(records) for number, records in given.items())
-        return self.demands.is_work(effect.place) and is_counted(effect) and not has_extra
+        return self.demands.is_work(effect.place) and is_counted(effect.place, self.demands) and not has_extra
 
     # --- failed requests ----------------------------------------------------------------------------------------------
 
@@ -225,7 +225,8 @@ class Comparison(RunView):
         due = effect.due(self.traces) - self.spoilt - aside
         reached = {number: items for number, items in effect.reached(self.traces).items() if number in due}
         if short := sum(len(items) < effect.least for items in reached.values()):
-            usual_words = "stated" if self.demands.per_input(effect.place) else "without faults"
+            stated = self.demands.per_input(effect.place)
+            usual_words = "stated" if stated and stated.least else "without faults"
             what = f"{effect.place} has fewer items than {usual_words} for {count(short, 'input')}"
             yield self._difference(effect.place, what, Demand.OPTIONAL)
             return

@@ -14,12 +14,14 @@ from fencepost.harness.application.effects.places import Demands, Kind, PerInput
 from fencepost.harness.application.effects.traces import Traces
 
 
-def is_counted(effect: Effect) -> bool:
+def is_counted(place: str, demands: Demands) -> bool:
     """Return whether duplicates in a place matter.
 
-    A repeated call may have an idempotency key, and a repeated log line does no harm.
+    A repeated call may have an idempotency key, and a repeated log line does no harm. So those matter only if the user
+    has stated their number.
     """
-    return kind_of(effect.place) not in (Kind.CALLS, Kind.QUERIES, Kind.LOG, Kind.CACHE)
+    may_repeat = kind_of(place) in (Kind.CALLS, Kind.QUERIES, Kind.LOG, Kind.CACHE)
+    return not may_repeat or demands.per_input(place) is not None
 
 
 def counts_rows(items: Sequence[Item], field: str) -> bool:
@@ -33,7 +35,7 @@ def with_number(effect: Effect, controls: Sequence[Traces], demands: Demands) ->
     if (stated := demands.per_input(effect.place)) is not None:
         return effect._replace(least=stated.least or min(seen.least, stated.most), most=stated.most)
     effect = effect._replace(least=seen.least, most=seen.most)
-    if not is_counted(effect):
+    if not is_counted(effect.place, demands):
         return effect
     return _lowered(effect, _number_in(effect, controls, counts_copies=False), "identical copies for one input")
 
@@ -41,7 +43,7 @@ def with_number(effect: Effect, controls: Sequence[Traces], demands: Demands) ->
 def may_depend_on_instances(effect: Effect, demands: Demands) -> bool:
     """Return whether a number that was learnt with several instances may include their duplicates."""
     is_learnt = demands.per_input(effect.place) is None
-    return is_learnt and effect.most > 1 and is_counted(effect) and demands.counts(effect.place)
+    return is_learnt and effect.most > 1 and is_counted(effect.place, demands) and demands.counts(effect.place)
 
 
 def with_one_instance(expected: ExpectedEffects, alone: Traces, demands: Demands) -> ExpectedEffects:

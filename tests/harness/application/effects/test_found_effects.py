@@ -333,6 +333,7 @@ def test_two_services_in_one_group_are_a_question_with_that_cause(fencepost: Com
 
 
 SEND = "send('out', f'for {id}')"
+LOG = "print('shipped', id, file=open(os.environ['FENCEPOST_RUN_DIR'] + '/audit.log', 'a'), flush=True)"
 STATED = 'effects-per-input."topic:out" = '
 
 
@@ -364,6 +365,9 @@ def test_a_pipeline_and_a_required_place_give_the_same_verdict(
         soak(f"{SEND}; send('out', id)", "", "valid", ""),
         soak(f"id % 7 and {SEND}", STATED + '"0-1"', "valid", ""),
         (SEND, STATED + "2", "invalid", "fewer items than stated"),
+        (f"{LOG}; {LOG}", 'effects-per-input."log:audit.log" = 1', "invalid", "log:audit.log"),
+        soak(LOG, 'effects-per-input."log:audit.log" = 1', "valid", ""),
+        soak(f"{LOG}; {LOG}", 'effects."log:audit.log" = "required"', "valid", ""),
         soak(SUM, 'effects-per-input."table:once" = 1', "unknown", "cannot be checked"),
     ],
 )
