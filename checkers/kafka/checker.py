@@ -180,7 +180,9 @@ class BaseChecker(EventRouter):
             return SUSPENDED
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
         is_waived = claim == ClaimKind.RECOVERY and rule.name in self.header.waived_rules
-        finding = Finding(cause, assumes, events, basis, is_on_one_branch, is_waived, rule.name, key or event.key)
+        finding = Finding(
+            cause, assumes, events, basis, is_on_one_branch, is_waived, rule=rule.name, key=key or event.key
+        )
         decision = self.state.policy.decide(finding)
         if decision.reason is None:
             checks.violated += 1

@@ -54,7 +54,8 @@ def _parts(
     effect = model.effect if has_plain_effects else None  # type: ignore[attr-defined]
     by_key = splits_by_key(model)
     init_part = getattr(model, "init_part", None) if per_key else None
-    return _search.parts(operations, model, effect, init_part, per_key, by_key, spend, contract)  # type: ignore[no-any-return]
+    splitting = init_part, per_key, by_key
+    return _search.parts(operations, model, effect, *splitting, spend, contract)  # type: ignore[no-any-return]
 
 
 def _probe(part: Any, work: int) -> SearchStatus:

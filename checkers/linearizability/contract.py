@@ -121,7 +121,9 @@ class Contract:
         try:
             dict.fromkeys([state])  # as the search numbers its states
         except TypeError as error:
-            choices = "; if it lists possible states, wrap the model in Nondeterministic" * isinstance(state, list)
+            choices = (
+                "; if it lists possible states, wrap the model in Nondeterministic" if isinstance(state, list) else ""
+            )
             raise ModelError(
                 f"model {self.model.name}: `{method}` returned {state!r:.60} ({error}); a state must be hashable and "
                 f"never be changed in place, {_IMMUTABLE}{choices}"

@@ -10,6 +10,7 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
 from functools import partial
 from typing import Self
 
@@ -133,6 +134,7 @@ class Execution:
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
         self.spec = complete(spec, config, self.phases)
+        spec = replace(spec, shape=self.spec.shape)  # The canary of a procedure may be one more client.
         self._recovery_us = slowest_recovery_us(spec, config)
         #: A procedure can give nodes longer timeouts than those for which the workload was made.
         self._slower_us = sum(self._recovery_us.values()) - recovery_period_us(spec.mode, config)
@@ -201,8 +203,9 @@ class Execution:
             now_us, planned_us = self.cluster.now_us, self.phases.heal_us
             self._plan_recovery(now_us)
             self._next_check_us = max(self._next_check_us, now_us + self._recovery_us["brokers"])
-            for client in self.cluster.clients if now_us < planned_us or self._slower_us else ():
-                client.reload(self._steps.after_heal(client.remaining, self._slower_us))
+            if now_us < planned_us or self._slower_us:
+                for client in self.cluster.clients:
+                    client.reload(self._steps.after_heal(client.remaining, self._slower_us))
             self._schedule_end_of_load()
         self.injector.heal(self.phases.final_us - self.phases.heal_us, self._retired)
 

@@ -25,7 +25,7 @@ from fencepost.harness.simulation.group_workload import with_lasting_members, wi
 from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.plugin_use import generate_plugin_faults
 from fencepost.harness.simulation.procedures.faults import fault_around_step
-from fencepost.harness.simulation.procedures.workload import one_period_of, with_repeated_workload
+from fencepost.harness.simulation.procedures.workload import one_period_of, with_canary, with_repeated_workload
 from fencepost.harness.simulation.quiet_workload import falling_quiet
 from fencepost.harness.simulation.share_workload import SHARE_GROUPS, ShareOperations
 from fencepost.harness.simulation.spec import (
@@ -117,6 +117,8 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         spec = with_repeated_workload(spec, _generated_workload(short, config, period, []), config, period)
     elif spec.workload is None:
         spec = spec.with_operations(_generated_workload(spec, config, times, generated))
+    else:
+        spec = with_canary(spec, config, times)
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
     return replace(spec, faults=faults, draws_cluster=False, workload_kind="")
 

@@ -304,13 +304,22 @@ class Operator:
         operation = self.nemesis.operation_of(self._step)
         if isinstance(operation, str):
             return operation
+        # After a retry, Kafka's refusal of such a request could not be told from its success.
+        if (topics := self.health.topics) is None:
+            return "no controller has the metadata"
+        if self._step.action is Action.CREATE_TOPIC and operation.key in topics:
+            return f"the topic {operation.key} exists already"
+        if self._step.action is Action.DELETE_TOPIC and operation.key not in topics:
+            return f"there is no topic {operation.key}"
         self._tasks.append(partial(self._requests.send, operation))
         return None
 
     def _unregister(self, node_ids: Sequence[int]) -> str | None:
         """Unregister a broker. In ZooKeeper its registration ends with its session."""
-        is_on_kraft = self._cluster.servers[node_ids[0]].settings[ROLES]
-        return self._requests.send(Op("unregister-broker", key=str(node_ids[0]))) if is_on_kraft else None
+        settings = self._cluster.servers[node_ids[0]].settings
+        if not settings.is_broker:
+            return f"node {node_ids[0]} is no broker"
+        return self._requests.send(Op("unregister-broker", key=str(node_ids[0]))) if settings[ROLES] else None
 
     def _change_voters(self, node_ids: Sequence[int]) -> str | None:
         if not (leaders := self.health.quorum_leaders):

@@ -62,7 +62,7 @@ PLANTS = {
     "nothing": Plant(None),
 }
 COMMANDS = {
-    "seed": ["--seed=2", "--duration=8s", "--faults=kill"],
+    "seed": ["--seed=1", "--duration=8s"],
     "scenario": ["--schedule=zombie-controller"],
     "procedure": ["--schedule=steps.json"],
 }

@@ -109,7 +109,9 @@ def _attempts_at(reader: ApplicationReader, partition: Partition, instance: int)
 
 def _first_record(partition: Partition, position: int) -> Stored | None:
     """Return the first committed record at or beyond an offset."""
-    for offset, records, send in partition.log.batches if partition.log else ():
+    if not partition.log:
+        return None
+    for offset, records, send in partition.log.batches:
         if send is not None and offset + len(records) > position:
             return Stored(max(offset, position), send, max(0, position - offset))
     return None

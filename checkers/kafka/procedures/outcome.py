@@ -239,7 +239,9 @@ class ProcedureOutcome(ProcedureChecker):
             if rule in _UNSERVED and key and self.deleted.isdisjoint((key, topic_of(key)))
         ]
         for name, key in unserved:
-            began = self._last_retirement(key, heal) or self._unserved.get((name, key), heal)
+            began, served = self._last_retirement(key, heal), self._served.get((name, key))
+            if began is None or (served is not None and served.index > began.index):
+                began = self._unserved.get((name, key), heal)
             yield began, f"clients cannot {_SERVICES[name]} {key}"
 
     def _is_last_creation(self, failure: Event) -> bool:
@@ -250,9 +252,9 @@ class ProcedureOutcome(ProcedureChecker):
     def _last_retirement(self, partition: str, heal: ev.Heal) -> Event | None:
         """Return the last stop of a broker that stays down and has a replica of the partition."""
         start = self.state.timeline.last(NOW, ev.LeaderStart, key=partition)
-        stops = [
-            self.state.timeline.stopped(node) for node in (start.replicas if start else ()) if node in heal.outside
-        ]
+        if start is None:
+            return None
+        stops = [self.state.timeline.stopped(node) for node in start.replicas if node in heal.outside]
         return max(filter(None, stops), default=None)
 
     def _of_metadata(self, end: ev.ProcedureEnded) -> Iterator[tuple[Event, str]]:

@@ -98,6 +98,12 @@ class Disruptions(BaseChecker):
     ) -> None:
         self._requested_us = event.time_us
 
+    @handles()
+    def _on_step(self, step: ev.StepBegan) -> None:
+        """An operator's write to ZooKeeper is a request too, for example for another controller."""
+        if step.verb in ("delete-znode", "set-znode"):
+            self._requested_us = step.time_us
+
     def _are_settled(self, nodes: Collection[int], event: Event, *parts: RecoveryPart) -> bool:
         """Whether no fault has ever affected the nodes, or they have had enough time to recover since.
 

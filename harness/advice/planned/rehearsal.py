@@ -102,7 +102,8 @@ def _simulate(spec: RunSpec) -> _Outcome:
         for violation in checked.violations
         if violation.rule in _HARMS
     ]
-    for violation in lowest_first(violations_of(result.results))[:1] if not failures else ():
+    if not failures and (violations := violations_of(result.results)):
+        violation = lowest_first(violations)[0]
         begun = [event.step for event in result.events[: max(violation.events)] if isinstance(event, StepBegan)]
         message = f"{violation.rule}: {violation.message}"
         failures.append(StepFailure(max(begun, default=1), Harm.BREAKS_RULE, message, spec, crashed))

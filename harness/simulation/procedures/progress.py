@@ -58,7 +58,7 @@ class ProcedureProgress:
         last_us = max((operation.at_us for operation in load if operation.at_us >= period_us), default=0)
         self._earliest_heal_us = last_us - (services_us(times) - times.heal_us)
         #: The canary's writes and commits that have not succeeded yet, among so many events.
-        self._unserved, self._events_seen = canary_keys(self._repeated), 0
+        self._unserved, self._events_seen = canary_keys(load), 0
         self._poll_us = max(1_000, self._cluster.config.broker_session_timeout_us // _POLLS_PER_SESSION)
         self._stage = _Stage.WARM_UP
         self._pause_ends_us = self._last_fault_us = self.done = self._polls = 0
@@ -125,7 +125,7 @@ class ProcedureProgress:
         self._events_seen = len(events)
         if self._unserved:
             return "clients cannot create a topic, write and commit"
-        # A written workload has no canary, so it gets the usual warm-up.
+        # A written workload gets the usual warm-up.
         is_early = not self._repeated and self._cluster.now_us < self._times.faults_us
         return "not all nodes are ready" if is_early or not health.holds(Condition.READY) else None
 

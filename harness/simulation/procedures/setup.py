@@ -21,7 +21,9 @@ def node_config(spec: RunSpec, shared: EffectiveConfig, settings: NodeSettings) 
 def slowest_recovery_us(spec: RunSpec, shared: EffectiveConfig) -> dict[RecoveryPart, int]:
     """Return the time for each part of a recovery, with the longest timeouts that any node gets."""
     limits_us = recovery_us(spec.mode, shared)
-    for _, settings in all_settings(spec) if spec.procedure is not None else ():
+    if spec.procedure is None:
+        return limits_us
+    for _, settings in all_settings(spec):
         if not set(settings.values) <= set(MEMBERSHIP):
             own_us = recovery_us(spec.mode, config_of_node(spec, settings))
             limits_us = {part: max(limit_us, own_us[part]) for part, limit_us in limits_us.items()}

@@ -44,8 +44,7 @@ def with_repeated_workload(spec: RunSpec, ordinary: Sequence[Op], config: Effect
         for operation in ordinary
         if operation.f != "reassign" and not (drains and operation.f == "create-topic" and not operation.retry)
     ]
-    canary = _canary(spec, config, period)
-    kept += sent_as_configured(canary, config.producer) if given_producer_properties(spec) else canary
+    kept += _canary(spec, config, period, period.heal_us)
     later_us = spec.duration_us - period.heal_us
     operations = [
         operation | Op(at_us=operation.at_us + later_us) if operation.at_us >= period.heal_us else operation
@@ -54,7 +53,22 @@ def with_repeated_workload(spec: RunSpec, ordinary: Sequence[Op], config: Effect
     return replace(spec, procedure=replace(spec.procedure, load_period_us=period.heal_us)).with_operations(operations)
 
 
-def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases) -> list[Op]:
+def with_canary(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
+    """Add what a written workload needs to show the steps' harm: data before them, and writes and reads after them."""
+    written = spec.operations
+    if spec.procedure is None or all(step.action is Action.WAIT for step in spec.procedure.steps):
+        return spec
+    if any((operation.f, operation.key) == ("create-topic", CANARY) for operation in written):
+        return spec  # It is complete, as in a stored run.
+    client = spec.shape.clients
+    spec = replace(spec, shape=replace(spec.shape, clients=client + 1))
+    partitions = {(operation.topic, operation.partition) for operation in written if operation.f == "produce"}
+    closing = [one_write(services_us(times), client, *name) | Op(quiet="service") for name in sorted(partitions)]
+    canary = _canary(spec, config, times, 2 * times.faults_us)
+    return spec.with_operations(with_final_reads([*written, *canary, *closing], client + 1, times))
+
+
+def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases, until_us: int) -> list[Op]:
     kafka, client, brokers = config.kafka, spec.shape.clients - 1, spec.shape.brokers
     topic = new_topic(
         CANARY, brokers, min(kafka.default_replication_factor, brokers), spec.topic_config | _KEPT_FOREVER
@@ -63,12 +77,13 @@ def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases) -> list[Op]:
     writes = [one_write(0, client, CANARY, index) for index in range(brokers)]
     groups = _groups(spec, config)
     round_us = min(kafka.broker_session_timeout_us // _ROUNDS_PER_SESSION + 1, period.heal_us // 4)
-    for number, at_us in enumerate(range(period.faults_us * 6 // 10, period.heal_us, round_us), 1):
+    for number, at_us in enumerate(range(period.faults_us * 6 // 10, until_us, round_us), 1):
         commits = [Op("commit-offsets", group=group, offsets=[(CANARY, 0, number)]) for group in groups]
         change = Op("alter-config", key=CANARY, name="delete.retention.ms", value=str(86_400_000 + number))
         operations += [operation | Op(at_us=at_us) for operation in (*writes, *commits, change)]
     operations += [write | Op(at_us=services_us(period), quiet="service") for write in writes]
-    return [operation | Op(client=client) for operation in operations]
+    operations = [operation | Op(client=client) for operation in operations]
+    return sent_as_configured(operations, config.producer) if given_producer_properties(spec) else operations
 
 
 def _groups(spec: RunSpec, config: EffectiveConfig) -> list[str]:
