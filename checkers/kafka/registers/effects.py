@@ -1,6 +1,6 @@
 """What each kind of request does to the entries of the metadata."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -35,11 +35,15 @@ class Effects:
     """Lists the effects of requests, once all records are known.
 
     is_on_zookeeper: whether a version was committed in ZooKeeper.
+    default_counts: the servers' values of `num.partitions`; empty if they are not known.
     """
 
-    def __init__(self, registers: Registers, is_on_zookeeper: Callable[[Version], bool]) -> None:
+    def __init__(
+        self, registers: Registers, is_on_zookeeper: Callable[[Version], bool], default_counts: Sequence[int]
+    ) -> None:
         self._registers = registers
         self._is_on_zookeeper = is_on_zookeeper
+        self._default_counts = default_counts
 
     def of(self, request: ChangeRequest, success: ChangeRequest | None) -> Iterator[Effect]:
         """Yield the effects of one attempt. success: its successful response, if any."""
@@ -94,15 +98,39 @@ class Effects:
         # In ZooKeeper mode, the controller gives a partition its first state some time after the request's write. The
         # broker waits until its cache has leaders, but these may belong to another topic of that name.
         has_waited = success is not None and sum(one.index < success.index for one in versions[1:]) == 1
+        counts = self._default_counts if count < 0 else [count]
         for life in (version for version in versions if version.value and topic_id in (None, version.value)):
             assignments = self._registers.entries(Kind.ASSIGNMENT, life.value)
             firsts, known = [self._registers.versions(entry)[1] for entry in assignments], len(assignments)
             is_deferred = not has_waited and any(map(self._is_on_zookeeper, (life, *firsts)))
-            for index in range(max(1, known) if count < 0 else count if topic_id else min(count, known)):
+            most = max(counts, default=max(1, known))
+            for index in range(most if topic_id else min(most, max(1, known) if count < 0 else known)):
                 entry = Entry(Kind.ASSIGNMENT, life.value, str(index))
-                fits = partial(_is_placed_as_asked, request, index)
-                accepts = _is_present if count > 0 or index == 0 else _is_anything
+                fits = partial(self._is_placed_as_asked, request, entry)
+                accepts = _is_present if index < min(counts, default=1) else _is_anything
                 yield Effect(entry, "a new partition", fits, accepts, is_deferred)
+
+    def _is_placed_as_asked(
+        self, request: ev.CreateTopic | ev.CreatePartitions, entry: Entry, version: Version
+    ) -> bool:
+        if version.before is not None:
+            return False
+        if isinstance(request, ev.CreatePartitions):
+            return len(version.value.origin) in self._factors_of_older(entry, request.index)
+        if request.assignments:
+            return _has_target(tuple(request.assignments[int(entry.name)]), version)
+        return request.replication_factor in (-1, len(version.value.replicas))
+
+    def _factors_of_older(self, entry: Entry, start: int) -> Iterator[int]:
+        """Yield the replication factors that the partitions below this one have had from the event `start` on.
+
+        An added partition gets the factor of an existing one, with or without the replicas that a reassignment adds.
+        """
+        for index in range(int(entry.name)):
+            for version in reversed(self._registers.versions(entry._replace(name=str(index)))[1:]):
+                yield from (len(version.value.replicas), len(version.value.origin))
+                if version.index < start:
+                    break
 
     def _of_deletion(self, topic: str, topic_id: str | None) -> Effect:
         entry = Entry(Kind.TOPIC, "", topic)
@@ -159,14 +187,6 @@ def _of_acl(request: ev.AclChange, success: ChangeRequest | None) -> Effect:
         case ev.CreateAcl(created=False) | ev.DeleteAcl(deleted=False):
             return effect._replace(creates=lambda _: False)
     return effect
-
-
-def _is_placed_as_asked(request: ev.CreateTopic | ev.CreatePartitions, index: int, version: Version) -> bool:
-    if version.before is not None or isinstance(request, ev.CreatePartitions):
-        return version.before is None
-    if request.assignments:
-        return _has_target(tuple(request.assignments[index]), version)
-    return request.replication_factor in (-1, len(version.value.replicas))
 
 
 def _is_present(version: Version) -> bool:

@@ -35,6 +35,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.registers.attempts import Attempts, Request, RequestPaths
 from fencepost.checkers.kafka.registers.committed import Entry, Kind, Registers, Version
+from fencepost.checkers.kafka.registers.defaults import configured_counts
 from fencepost.checkers.kafka.registers.duties import Duties
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, Effect, Effects
 from fencepost.checkers.kafka.registers.model import EntryModel, State, Write
@@ -135,7 +136,9 @@ class MetadataEntries(SearchingChecker):
     # --- the operations of each entry -------------------------------------------------------------------------------
 
     def _check_log(self, period: range) -> None:
-        effects = Effects(self._registers, self._paths.is_on_zookeeper)
+        # Earlier releases have not recorded all arguments of an application's requests.
+        defaults = configured_counts(self.state.timeline, "num.partitions") if self._paths.has_answers else []
+        effects = Effects(self._registers, self._paths.is_on_zookeeper, defaults)
         writes: dict[Entry, list[Operation]] = {entry: [] for entry in self._registers}
         for request in self._requests.values():
             if request.success:

@@ -167,3 +167,33 @@ def test_new_partitions_on_zookeeper_get_no_state_only_if_their_topic_is_deleted
         history.commits(("RemoveTopicRecord", {"topic_id": "t"}))
     history.client("ok", "create-partitions", "a", {"topic_id": "t"}, 1)
     assert history.broken() == broken
+
+
+def partitions(topic_id: str, *numbers: int, **fields: Any) -> list[tuple[str, dict]]:
+    return [("PartitionRecord", partition(topic_id)[1] | {"partition": number, **fields}) for number in numbers]
+
+
+@pytest.mark.parametrize(("replicas", "is_wrong"), [([11], True), ([12, 13], False), ([11, 12, 13], True)])
+def test_an_added_partition_has_the_replication_factor_of_its_topic(replicas, is_wrong):
+    history = Cluster()
+    history.client("invoke", "create-partitions", "a", {"count": 3}, 1)
+    history.commits(*partitions("t", 1, 2, replicas=replicas))
+    assert history.broken() == ({INVENTED} if is_wrong else set())
+
+
+@pytest.mark.parametrize(("count", "broken"), [(2, set()), (3, {INVENTED})])
+def test_an_internal_topic_gets_no_more_partitions_than_configured(count, broken):
+    history = Cluster()
+    history.header |= {"properties": {"offsets.topic.num.partitions": "2"}}
+    history.commits(topic("__consumer_offsets", "u"), *partitions("u", *range(count)))
+    assert history.broken() == broken
+
+
+@pytest.mark.parametrize(("count", "broken"), [(1, {MISSING}), (2, set()), (3, {INVENTED})])
+def test_a_topic_gets_the_default_number_of_partitions(count, broken):
+    history = Cluster(partitions=1)
+    history.header |= {"properties": {"num.partitions": "2"}}
+    history.client("invoke", "create-topic", "b", {}, 1)
+    history.commits(topic("b", "u"), *partitions("u", *range(count)))
+    history.client("ok", "create-topic", "b", {"topic_id": "u"}, 1)
+    assert history.broken() == broken
