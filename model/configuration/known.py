@@ -19,6 +19,7 @@ from importlib.resources import files
 from itertools import pairwise
 from typing import Any
 
+from fencepost.histories.text.secret_names import may_name_secret
 from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
@@ -91,7 +92,6 @@ _LISTENER_PREFIX = "listener.name."
 _TYPO_SIMILARITY = 0.92
 _SCALAR_TYPES = {"boolean", "short", "int", "long", "double"}
 _SERVER = re.compile(r"server\.\d+", re.ASCII)
-_SECRET = re.compile(r"pass|secret|jaas|credential|token|private|user\.?info|keystore\.key", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -232,10 +232,10 @@ def is_public(name: str) -> bool:
 def _is_public(name: str) -> bool:
     """Return whether a property with this name cannot hold a secret."""
     if kinds(name):
-        return "password" not in kinds(name) and (kinds(name) <= _SCALAR_TYPES or not _SECRET.search(name))
+        return "password" not in kinds(name) and (kinds(name) <= _SCALAR_TYPES or not may_name_secret(name))
     ours = (server_fields(), client_fields(), old_consumer_fields(), zookeeper_fields(), known_zookeeper_names())
     named = any(name in names for names in (*ours, *map(dropped_names, SCOPES))) or _SERVER.fullmatch(name) is not None
-    return named and not _SECRET.search(name)
+    return named and not may_name_secret(name)
 
 
 def unknown_name(item: Property, scope: str) -> str:

@@ -16,10 +16,10 @@ from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.watch import WATCH_S
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.output_tail import hiding
+from fencepost.histories.text.secret_names import may_name_secret
 
 #: A first start may have to compile the driver.
 _DESCRIBE_S = 60
-_SECRET_NAMES = ("password", "secret", "token", "jaas", "key.pem")
 
 
 class DriverError(Exception):
@@ -41,11 +41,7 @@ def environments(jobs: Sequence[Job]) -> list[dict[str, str]]:
 
 def secrets_in(properties: Mapping[str, str]) -> list[str]:
     """Return the values of the secret client properties, which must not be printed or stored."""
-    return [
-        value
-        for name, value in properties.items()
-        if value and any(secret_name in name.lower() for secret_name in _SECRET_NAMES)
-    ]
+    return [value for name, value in properties.items() if value and may_name_secret(name)]
 
 
 def hiding_secrets(properties: Mapping[str, str]) -> AbstractContextManager[None]:

@@ -11,17 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from urllib.parse import unquote
 
-_SECRET_NAME = re.compile(
-    r"passw(?:or)?d|passphrase|secret|token(?!s|iz)|credential|authorization|cookie|user.?info"
-    r"|(?:api|access|account|app|auth|private|signing|encryption|license|master).?key"
-    r"|(?<!by)pass$|.pwd$|^(?-i:[Pp]wd)$|auth$|(?:^|[._-])(?:pw|sig|signature|bearer)$",
-    re.IGNORECASE,
-)
-#: The value of such a name only says where a secret is, or how it is used.
-_ABOUT_A_SECRET = re.compile(
-    r"^-*no-|(?:file|path|dir|ur[il]|endpoint|stdin|env|name|type|source|topic|ttl|timeout|size|length|[._-]ms)$",
-    re.IGNORECASE,
-)
+from fencepost.histories.text.secret_names import is_secret_name
+
 _NAME = re.compile(r"""(?<![\w.-])([\w.-]++)["']?\s*+[=:]\s*+""")
 _VALUE = re.compile(r"""(?:(?:Bearer|Basic|Token) +)?(?:"([^"]*)"|'([^']*)'|([^\s;&,"']{1,4096}))""", re.IGNORECASE)
 #: The password of a login, a token in place of the user, that of a webhook, and a password in SQL.
@@ -74,21 +65,17 @@ def _split(line: str) -> list[str]:
         return [word.strip("\"'") for word in line.split()]
 
 
-def _is_secret_name(name: str) -> bool:
-    return bool(re.fullmatch(r"[\w.-]+", name) and _SECRET_NAME.search(name) and not _ABOUT_A_SECRET.search(name))
-
-
 def _in_words(argv: Sequence[str], depth: int) -> Iterator[str]:
     short_option = None
     for before, word in pairwise(["", *argv]):
         short_option = None if before in (";", "&&", "||", "|") else short_option
         short_option = _SHORT_OPTIONS.get(os.path.basename(before), short_option)
         name, _, value = word.partition("=")
-        if (before == short_option or (before.startswith("-") and _is_secret_name(before))) and word[:2] != "--":
+        if (before == short_option or (before.startswith("-") and is_secret_name(before))) and word[:2] != "--":
             yield word
         elif short_option and word.startswith(short_option):
             yield word.removeprefix(short_option)
-        elif _is_secret_name(name):
+        elif is_secret_name(name):
             yield value
         if (before in _BEFORE_A_LOGIN or name in _BEFORE_A_LOGIN) and not re.search(r"\b\d+:\d+$|://", word):
             yield word.partition(":")[2]
@@ -100,6 +87,6 @@ def _in_words(argv: Sequence[str], depth: int) -> Iterator[str]:
 def _in_text(text: str) -> Iterator[str]:
     for name in _NAME.finditer(text):
         is_host_or_user = text.endswith(("//", "@"), 0, name.start())
-        if _is_secret_name(name[1]) and not is_host_or_user and (value := _VALUE.match(text, name.end())):
+        if is_secret_name(name[1]) and not is_host_or_user and (value := _VALUE.match(text, name.end())):
             yield "".join(value.groups(""))
     yield from map("".join, _IN_TEXT.findall(text))

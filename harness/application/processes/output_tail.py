@@ -17,6 +17,7 @@ from contextlib import AbstractContextManager
 from urllib.parse import quote, quote_plus
 
 from fencepost.harness.application.processes.command_secrets import secrets_in_command
+from fencepost.histories.text.secret_names import is_secret_name, may_name_secret
 
 LINES, LINE_LENGTH = 10, 300
 STDOUT, STDERR = 1, 2
@@ -25,13 +26,12 @@ _READ_BYTES = 1 << 16
 _DRAIN_S, _DRAIN_LINES_S = 1, 10
 MAX_LINE_BYTES = 1 << 20
 _MOST_DIVERTED_BYTES = 8 << 20
-#: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x`, `scheme://user:x@`,
-#: and the URL of a control port.
+#: A name with what parts it from its value: `password=`, `"api_key": `, `--token `.
+_NAME = re.compile(r"""(?<![\w.-])(?:([\w.-]++)["']?\s*+[=:]\s*+|(--[\w.-]++)(?:\s++|["'], )(?!-))""")
+_VALUE = re.compile(r"""((?:Bearer|Basic|Token) +)?("[^"]*"?|'[^']*'?|\S+)""", re.IGNORECASE)
+#: What comes before a secret without a name, and the secret: `Bearer x`, `scheme://user:x@`, a control port's URL.
 _SECRET = re.compile(
-    r"""((?:password|passwd|secret|token|credential|(?:api|access|private)[._-]?key)[\w.-]*["']?\s*[=:]\s*"""
-    r"""|--[\w.-]{0,40}(?:password|passwd|secret|token)(?:\s+|["'], )(?!-)"""
-    r"""|\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)"""
-    r"|(://127\.0\.0\.1:\d+/)[0-9a-f]{32}\b",
+    r"""(\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)|(://127\.0\.0\.1:\d+/)[0-9a-f]{32}\b""",
     re.IGNORECASE,
 )
 
@@ -39,9 +39,8 @@ _SECRET = re.compile(
 PASSWORDS: list[str] = []
 #: To hide a shorter one in all that is passed on would garble the output, and give the password away.
 _SHORTEST_HIDDEN = 4
-#: The names of variables that may hold a secret, and of those that surely do.
-_DOUBTFUL_NAME = re.compile(r"pass|pwd|secret|token|key|credential|auth|salt|(?:^|_)pw$", re.IGNORECASE)
-_SECRET_NAME = re.compile(r"(?:password|passwd|_pass|secret|token|(?:api|access|private|secret)_?key)$", re.IGNORECASE)
+#: In a variable these words are suspect too. In Kafka's settings they are ordinary.
+_DOUBTFUL_NAME = re.compile(r"key|auth", re.IGNORECASE)
 #: Only its name can show that a shorter value is a secret.
 _SHORTEST_TOKEN = 8
 #: A JSON Web Token, whoever has made it. Its first two parts are JSON objects in base64.
@@ -61,7 +60,15 @@ def last_lines(text: str, length: int = LINE_LENGTH) -> list[str]:
 
 def without_secrets(text: str) -> str:
     """Return the text with stars for what looks like a password or a token."""
-    return _SECRET.sub(r"\1\2\3***", text)
+    parts, position = [], 0
+    for name in _NAME.finditer(text):
+        if name.start() < position or text.endswith(("//", "@"), 0, name.start()):
+            continue  # It is a part of a secret, a host or a user.
+        word = name[1] or name[2]
+        if any(map(is_secret_name, (word, word.removesuffix("s")))) and (value := _VALUE.match(text, name.end())):
+            parts += [text[position : value.start(2)], "***"]
+            position = value.end()
+    return _SECRET.sub(r"\1\2\3***", "".join(parts) + text[position:])
 
 
 def printed_forms(password: str) -> list[str]:
@@ -83,14 +90,14 @@ def secrets_of(name: str, value: str) -> list[str]:
     """Return the secrets in a variable that the user sets for a service. In doubt, that is its whole value."""
     is_name = value.replace("_", "").isalpha()  # such as that of a table, which errors must show
     is_token = len(value) >= _SHORTEST_TOKEN and not (is_name or os.path.exists(value))
-    if not (is_token or _DOUBTFUL_NAME.search(name)):
+    if not (is_token or may_name_secret(name) or _DOUBTFUL_NAME.search(name)):
         return []
     return [value, *secrets_in_command([value], os.environ)]
 
 
 def inherited_secrets() -> list[str]:
     """Return the secrets in Fencepost's own environment, which every command inherits."""
-    named = [value for name, value in os.environ.items() if _SECRET_NAME.search(name)]
+    named = [value for name, value in os.environ.items() if is_secret_name(name) and not os.path.exists(value)]
     named += secrets_in_command([value for value in os.environ.values() if "://" in value], {})
     return [value for value in named if len(value) >= _SHORTEST_TOKEN and value.isprintable()]
 

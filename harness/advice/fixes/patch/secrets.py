@@ -6,11 +6,11 @@ Context that the diff can do without is shown only if it `is_harmless`, which me
 
 import re
 
+from fencepost.histories.text.secret_names import may_name_secret
 from fencepost.model.configuration.known import is_known_to_brokers, known_names
 
-_SUSPECT = re.compile(
-    r"pass|pwd|secret|token|credential|jaas|private|licen[sc]e|user|login|\bpin\b|key\b|:[^\s,@]+@", re.IGNORECASE
-)
+#: A diff is passed around, so it leaves out logins and all keys too.
+_LOGIN = re.compile(r"user|login|key\b|:[^\s,@]+@", re.IGNORECASE)
 _KEY = re.compile(r"""([\w./-]+)["']?\s*(=|:(?=\s|$))\s*""")
 #: What follows a key that opens a block, or has a value that is too plain to be a secret.
 _OPENING = re.compile(r"(?:[|>][+-]?|&[\w-]+|[{\[]|\{\}|\[\]|<<-?\w+)?\s*$|\{")
@@ -42,6 +42,10 @@ _ORDINARY = re.compile(r"[\d.]{1,5}[A-Za-z]{0,3}|[A-Z_]+|true|false|yes|no|[\w.:
 _LONGEST = 500
 
 
+def _is_suspect(text: str) -> bool:
+    return may_name_secret(text) or _LOGIN.search(text) is not None
+
+
 def _readable(line: str, previous: str) -> str | None:
     """Return the line without its end, or None if it cannot be judged by itself."""
     line = line.lstrip("\ufeff").rstrip("\r\n").replace("\t", " ")
@@ -60,7 +64,7 @@ def may_hold_secret(line: str, previous: str = "") -> bool:
     code, *comment = _COMMENT.split(_REFERENCE.sub("0", text), maxsplit=1)
     keys = list(_KEY.finditer(code))
     loose = " ".join((code[: keys[0].start()] if keys else code, *comment))
-    if _OPAQUE.search(loose) or _SUSPECT.search(loose) or (not keys and code.strip() and _SUSPECT.search(previous)):
+    if _OPAQUE.search(loose) or _is_suspect(loose) or (not keys and code.strip() and _is_suspect(previous)):
         return True
     ends = [*(key.start() for key in keys[1:]), len(code)]
     return any(_is_secret(key, code[key.end() : end], previous) for key, end in zip(keys, ends, strict=False))
@@ -70,7 +74,7 @@ def _is_secret(key: re.Match[str], value: str, previous: str) -> bool:
     name, words = _name_of(key, previous), re.findall(r"""[^\s"',{}\[\]|>\\]+""", value)
     if value.strip() in ("", "=") and key[0].rstrip() == f"{key[1]}=" and key[1].isalnum():
         return True  # the "key" may be Base64 with its padding
-    if _SUSPECT.search(name) and not _ABOUT_SECRET.fullmatch(name):
+    if _is_suspect(name) and not _ABOUT_SECRET.fullmatch(name):
         return not set(words) <= {"0", "true", "false", "null"}
     if _is_setting(name) or _STRUCTURE.fullmatch(name):
         return bool(re.search(r":[^\s,@]+@", value))
@@ -95,7 +99,7 @@ def _name_of(key: re.Match[str], previous: str) -> str:
 def is_harmless(line: str, previous: str = "") -> bool:
     """Whether a line has no comment or suspect word, and each key is known, opens a block or has a trivial value."""
     code = _readable(line, previous)
-    if code is None or _SUSPECT.search(code) or _COMMENT.search(code):
+    if code is None or _is_suspect(code) or _COMMENT.search(code):
         return False
     keys = list(_KEY.finditer(code))
     if not keys:
@@ -107,7 +111,7 @@ def is_harmless(line: str, previous: str = "") -> bool:
 def _is_known(key: re.Match[str], previous: str) -> bool:
     name, rest = _name_of(key, previous), key.string[key.end() :]
     if key[1] == "value":
-        return _is_setting(name) and not _SUSPECT.search(name)
+        return _is_setting(name) and not _is_suspect(name)
     is_base64 = key[2] == "=" and not rest  # the "key" may be a secret that ends with padding
     return _is_setting(name) or bool(
         _STRUCTURE.fullmatch(name) or _PLAIN.match(rest) or (_OPENING.match(rest) and not is_base64)
