@@ -62,7 +62,7 @@ PLANTS = {
     "nothing": Plant(None),
 }
 COMMANDS = {
-    "seed": ["--seed=1", "--duration=8s"],
+    "seed": ["--seed=2", "--duration=8s"],
     "scenario": ["--schedule=zombie-controller"],
     "procedure": ["--schedule=steps.json"],
 }
@@ -139,11 +139,12 @@ def test_a_planted_failure_shows_everywhere(start, plant, fencepost, monkeypatch
     if (start, plant) in REFUSED:
         assert REFUSED[start, plant] in failure
         return
-    assert re.search(rule, failure), failure
+    broken = re.search(rule, failure)
+    assert broken, failure
     directory = re.search(r"fencepost (?:replay|debug) (\S+)", failure)[1]
     plugin = flags({name: value for name, value in options.items() if name == "plugin"})
 
-    for reader in (["check"], ["replay"], ["shrink", "--budget=2s", "--jobs=1"]):
+    for reader in (["check"], ["replay"], ["shrink", f"--rule={broken[0]}", "--budget=2s", "--jobs=1"]):
         _, out, error = fencepost(*reader, directory, *plugin)
         assert re.search(f"INVALID.*{rule}", out), (reader, out, error)
 
