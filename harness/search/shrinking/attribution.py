@@ -57,6 +57,9 @@ def name_flaws(result: RunResult, rule: str | None = None, watch: ProgressListen
         traced = unexplained.pop(0)
         watch.begin(f"finding the flaw behind {traced}")
         flaws = (_LATE_END_TXN,) if traced in recognised else whole.known_cause(traced)
+        if not flaws and result.spec.procedure is not None:
+            # No flaw lists the rules of procedures, and shrinking hardly shortens their runs.
+            flaws = whole.single_cause(traced)
         flaws = flaws or _flaws_behind(whole, traced)
         result.flaws_by_rule[traced] = flaws
         if not flaws:
@@ -130,6 +133,16 @@ class _Reruns:
         suspects = [flaw for flaw in self._acted if _is_known_for(flaw, rule)]
         cause = next((flaw for flaw in suspects if self.breaks(rule, [flaw], seeds)), None)
         return () if cause is None or self.breaks(rule, [], seeds) else (cause,)
+
+    def single_cause(self, rule: str) -> tuple[str, ...]:
+        """Halve the flaws until one is left that breaks the rule. Return none if some seed breaks it without any."""
+        if self.breaks(rule, [], _SEEDS):
+            return ()
+        suspects = self._acted
+        while len(suspects) > 1:
+            first, second = suspects[: len(suspects) // 2], suspects[len(suspects) // 2 :]
+            suspects = first if self.breaks(rule, first) else second
+        return tuple(suspects) if self.breaks(rule, suspects) else ()
 
     def fewest(self, rule: str, seeds: int = 1) -> tuple[str, ...]:
         """Leave out one flaw after the other while the rule still breaks, and return the rest."""

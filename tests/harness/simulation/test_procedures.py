@@ -5,6 +5,7 @@ import json
 import re
 import sys
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule, procedures
@@ -22,7 +24,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.model.procedures.steps import Action, Procedure, Step
+from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, Step
 
 INCIDENTS = Path(__file__).parents[3] / "examples" / "procedures"
 WORKS, DATA, VOTERS = "ProcedureLeavesWorkingCluster", "ProcedureKeepsData", "controller.quorum.voters"
@@ -319,3 +321,16 @@ def test_shrinking_removes_steps_and_keeps_waits_and_the_debugger_finds_them(mon
     monkeypatch.setattr(sys, "stdin", io.StringIO("goto step 2\nnext step\ngoto step 4\n"))
     _, out, error = fencepost("debug", shrunk["run_directory"])
     assert re.search(r"(?s)step 2.*wait 0.2.*step 3.*start brokers.*the steps 1 to 3", out + error)
+
+
+@pytest.mark.soak
+def test_the_flaw_behind_a_failed_procedure_is_named():
+    spec = spec_of(Path("migrate-and-roll-back"))
+    start, *later = spec.procedure.steps
+    elections = [Step(Action.RESTART, Group.CONTROLLERS, until=Condition.LEADER)] * 4
+    until_rollback = list(takewhile(lambda each: each.path != "/migration", later))
+    steps = [start, *elections, *(each for each in until_rollback if each.action is not Action.SET_ZNODE)]
+    procedure = replace(spec.procedure, steps=(*steps, Step(Action.KILL, (2,))))
+    result = run(replace(spec, procedure=procedure, flaws=("ROLL-BACK-EPOCH", "KAFKA-18106")))
+    name_flaws(result)
+    assert result.flaws_by_rule[WORKS] == ("ROLL-BACK-EPOCH",)
