@@ -32,6 +32,8 @@ def _keys(event: Event) -> set[str | None]:
 
 
 def _registered(event: Event) -> set[int | None]:
-    """Return the brokers whose registrations the event changes."""
+    """Return the brokers whose registrations the event changes, or the voters that it commits."""
+    if isinstance(event, ev.RaftVotersCommitted):
+        return {voter for voter, *_ in event.voters}
     records = event.records if isinstance(event, ev.MetadataApplied) else ()
     return {fields.get("broker_id") for _, _, fields in records}
