@@ -22,6 +22,7 @@ from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.procedures.steps import Action
 
 CANARY = "canary"
+_CHANGED_SETTING = "delete.retention.ms"
 #: A record that has expired could not show a loss.
 _KEPT_FOREVER = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 #: The canary makes so many rounds in a broker's session, so that one fits into the pause between two steps.
@@ -58,7 +59,7 @@ def with_canary(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpe
     written = spec.operations
     if spec.procedure is None or all(step.action is Action.WAIT for step in spec.procedure.steps):
         return spec
-    if any((operation.f, operation.key) == ("create-topic", CANARY) for operation in written):
+    if any((operation.key, operation.name) == (CANARY, _CHANGED_SETTING) for operation in written):
         return spec  # It is complete, as in a stored run.
     client = spec.shape.clients
     spec = replace(spec, shape=replace(spec.shape, clients=client + 1))
@@ -79,7 +80,7 @@ def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases, until_us: in
     round_us = min(kafka.broker_session_timeout_us // _ROUNDS_PER_SESSION + 1, period.heal_us // 4)
     for number, at_us in enumerate(range(period.faults_us * 6 // 10, until_us, round_us), 1):
         commits = [Op("commit-offsets", group=group, offsets=[(CANARY, 0, number)]) for group in groups]
-        change = Op("alter-config", key=CANARY, name="delete.retention.ms", value=str(86_400_000 + number))
+        change = Op("alter-config", key=CANARY, name=_CHANGED_SETTING, value=str(86_400_000 + number))
         operations += [operation | Op(at_us=at_us) for operation in (*writes, *commits, change)]
     operations += [write | Op(at_us=services_us(period), quiet="service") for write in writes]
     operations = [operation | Op(client=client) for operation in operations]

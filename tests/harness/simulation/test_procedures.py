@@ -334,3 +334,11 @@ def test_the_flaw_behind_a_failed_procedure_is_named():
     result = run(replace(spec, procedure=procedure, flaws=("ROLL-BACK-EPOCH", "KAFKA-18106")))
     name_flaws(result)
     assert result.flaws_by_rule[WORKS] == ("ROLL-BACK-EPOCH",)
+
+
+def test_a_users_topic_named_canary_hides_no_loss():
+    topic = {"key": "canary", "partitions": 3, "replication_factor": 3, "configs": {}}
+    workload = [{"at": "1s", "client": 0, "f": "create-topic", **topic}]
+    result = run(spec_of(written(step("format", "brokers"), step("start", "brokers"), workload=workload)))
+    assert (DATA, "step 1") in findings(result)
+    assert Execution(result.spec).spec == result.spec
