@@ -217,7 +217,7 @@ class ProcedureOutcome(ProcedureChecker):
         return self.since(lambda health: node in health.unready)
 
     def _of_clients(self, heal: ev.Heal) -> Iterator[tuple[Event, str]]:
-        """Yield what clients cannot do at the end. Unlike a permanent fault, a step that stops a node is no excuse."""
+        """Yield what clients cannot do at the end. That is not tolerated if a step has stopped the node."""
         unserved = [
             (name, key)
             for (name, key), failure in self._failed.items()

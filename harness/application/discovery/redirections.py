@@ -56,13 +56,13 @@ class Redirections:
         containers = self._hints.project.containers if self._hints.project and self._can_redirect else ()
         databases = [container for container in containers if container.role in _DATABASES and server_of(container)]
         known = {dependency.name for dependency in self.deployment.dependencies}
-        trial = copy(self)
-        trial.hosts, trial.dependencies, trial.obstacles = {}, dict(self.dependencies), []
-        trial._give_names(databases)
-        if not self.obstacles and trial.deployment.dependencies != self.deployment.dependencies:
+        named = copy(self)
+        named.hosts, named.dependencies, named.obstacles = {}, dict(self.dependencies), []
+        named._give_names(databases)
+        if not self.obstacles and named.deployment.dependencies != self.deployment.dependencies:
             with suppress(InputError):  # a database that cannot be started may be one that nobody needs
-                known |= run_once(trial.deployment).called
-        self._give_names([database for database in databases if trial._server_for(database) in known])
+                known |= run_once(named.deployment).called
+        self._give_names([database for database in databases if named._server_for(database) in known])
         return self.learn(run_once)
 
     def _server_for(self, container: Container) -> str | None:
