@@ -115,7 +115,7 @@ BUG = Option(
     multiple=True,
 )
 MODEL = (
-    Option("--as-released", FLAG, "Switch on all known flaws of the release's servers. No setting changes."),
+    Option("--as-released", FLAG, "Switch on the release's flaws that Fencepost simulates. No setting changes."),
     Option(
         "--repaired",
         FLAG,

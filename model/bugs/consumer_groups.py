@@ -257,7 +257,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("LegalTargetAssignment", _CONVERGES),
         (DowngradeNeverRebalances,),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", fixed=("4.2.0",)),
+        releases=Affected(first="4.0", fixed=("4.0.2", "4.1.1", "4.2.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a static member downgrades its group",
     ),

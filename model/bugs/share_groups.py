@@ -98,7 +98,7 @@ BUGS = (
         "apache/kafka pull request 20516",
         ("ShareStatePruned",),
         (KeepsDeletedSnapshot,),
-        releases=Affected(first="4.1", fixed=("4.2.0",)),
+        releases=Affected(first="4.1", fixed=("4.1.1", "4.2.0")),
         harm="the state topic of share groups grows for ever",
     ),
     _bug(

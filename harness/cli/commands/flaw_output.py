@@ -30,8 +30,8 @@ def print_flaws(flaws: Sequence[Flaw], release: str, mode: Mode, as_json: bool) 
         return
     page = Printer()
     ensemble = "" if mode == "kraft" else f", ZooKeeper {shipped_zookeeper(release)}"
-    fixed = sum(flaw.affected.next_fix(release) is not None for flaw in flaws)
-    page.line(f"Kafka {release} ({mode}{ensemble}) has {count(len(flaws), 'known flaw')}; upgrades fix {fixed}")
+    page.line(f"A selection of {count(len(flaws), 'known flaw')} of Kafka {release} ({mode}{ensemble})")
+    page.line("It is not complete. Kafka's release notes list all that an upgrade fixes.")
     for evidence, group in groupby(flaws, lambda flaw: flaw.affected.evidence):
         page.line((_HEADINGS[evidence], "bold"))
         for flaw in group:
