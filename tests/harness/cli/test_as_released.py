@@ -173,9 +173,11 @@ def test_bugs_lists_the_flaws_of_a_release(fencepost: Command) -> None:
 
 def test_bugs_calls_its_list_a_selection_and_knows_backports(fencepost: Command) -> None:
     before, after = (fencepost("bugs", "--kafka-version", release)[1] for release in ("4.1.0", "4.1.1"))
-    assert after.startswith("A selection of ") and "upgrades fix" not in after
+    assert after.startswith("A selection of ")
+    assert "upgrades fix" not in after
     for ticket in ("KAFKA-19546", "KAFKA-19695"):
-        assert ticket in before and ticket not in after
+        assert ticket in before
+        assert ticket not in after
 
 
 @pytest.mark.parametrize(
