@@ -1,7 +1,7 @@
 """The record that defines a rule. `suite.registry` collects all of them."""
 
 from dataclasses import dataclass
-from enum import Enum
+from enum import Enum, StrEnum
 from typing import Final
 
 from fencepost.histories.modes import HistoryMode
@@ -32,6 +32,19 @@ INTACT_RECORDS = (Assumption.METADATA, Assumption.RECORDS)
 INTACT_CLOCKS = (Assumption.METADATA, Assumption.TIME)
 
 
+class RuleKind(StrEnum):
+    """Whether users rely on a rule, or it only describes how Kafka works."""
+
+    #: The four invariants, acknowledged data, transactions, and eventual recovery.
+    GUARANTEE = "guarantee"
+    #: How today's Kafka achieves a guarantee. Another design could do without it, and clients need not notice a breach.
+    MECHANISM = "mechanism"
+
+
+GUARANTEE: Final = RuleKind.GUARANTEE
+MECHANISM: Final = RuleKind.MECHANISM
+
+
 @dataclass(frozen=True, slots=True, eq=False)  # each rule is a constant, and hashing its fields is slow
 class Rule:
     """A property that a correct cluster has.
@@ -42,6 +55,7 @@ class Rule:
     source: where the promise is made: a KIP, a ticket, a paper, a manual.
     modes: the modes in which the rule is checked.
     assumes: what the rule rests on. Empty if each node can keep the rule with its own knowledge.
+    kind: a rule is a guarantee unless it says otherwise, so that no harm is ranked low or waived by oversight.
     """
 
     name: str
@@ -49,3 +63,4 @@ class Rule:
     source: str
     modes: tuple[HistoryMode, ...] = KAFKA_MODES
     assumes: tuple[Assumption, ...] = INTACT_METADATA
+    kind: RuleKind = GUARANTEE

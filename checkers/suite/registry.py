@@ -1,6 +1,6 @@
 """The registry: all checkers and their rules. The suite, the report and the reference are made from it."""
 
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import GUARANTEE, Rule, RuleKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
@@ -121,6 +121,7 @@ from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
 from fencepost.checkers.kafka.zookeeper.snapshots import ZooKeeperSnapshots
 from fencepost.checkers.kafka.zookeeper.stats import ZooKeeperStats
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing
+from fencepost.checkers.suite.user_checker import USER_CHECKER
 
 #: In the order of their results.
 CHECKERS: tuple[type[BaseChecker], ...] = (
@@ -271,3 +272,12 @@ def find_rule(name: str, checker: str | None = None) -> Rule | None:
             rule for rule in found if any(checker.name == reporter and rule in checker.rules for checker in CHECKERS)
         ]
     return found[0] if len(found) == 1 else None
+
+
+def kind_of(name: str, checker: str | None = None) -> RuleKind:
+    """Return whether the rule of this name is a guarantee or a mechanism. A user's rule is a guarantee.
+
+    checker: the name of the result that reported it.
+    """
+    rule = None if checker == USER_CHECKER else find_rule(name, checker)
+    return GUARANTEE if rule is None else rule.kind

@@ -5,7 +5,17 @@ from importlib import import_module
 from docs.generate.markdown import body, page
 from docs.generate.rule_notes import Note, all_notes
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    KAFKA_MODES,
+    KRAFT,
+    MECHANISM,
+    MIGRATION,
+    WITH_QUORUM,
+    WITH_ZOOKEEPER,
+    ZK,
+    Rule,
+)
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
 from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Allowance
@@ -44,7 +54,9 @@ def render() -> str:
         "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations; "
         "*KRaft-only* and *ZK-only* do not.\n"
         "- *real*: it is also checked on real Kafka. *ensemble*: it is checked only on real ZooKeeper.\n"
-        "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
+        "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).\n"
+        "- *mechanism*: it describes how today's Kafka works. Every other rule, also one of yours, is a "
+        "[guarantee](../results/verdicts.md#guarantees-and-mechanisms).",
         "## The rules of each claim",
         "A line of a valid result is a [claim](../results/verdicts.md#what-valid-means), and rests on these rules. "
         "The rules of applications and client libraries count for the pipeline or role that they check.",
@@ -129,4 +141,5 @@ def _remarks(rule: Rule) -> list[str]:
         else "real only"
     )
     source = "" if rule.source == "manual" else rule.source
-    return [remark for remark in (source, _MODES[rule.modes], real, "" if rule.assumes else "local") if remark]
+    local, mechanism = "" if rule.assumes else "local", "mechanism" if rule.kind is MECHANISM else ""
+    return [remark for remark in (source, _MODES[rule.modes], real, local, mechanism) if remark]

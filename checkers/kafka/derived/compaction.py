@@ -16,7 +16,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions, Transaction
 from fencepost.checkers.state.replica_logs import ReplicaLog
@@ -34,7 +34,10 @@ COMPACTION = Rule(
     assumes=(),
 )
 REPLACED = Rule(
-    "CompactionRemovesReplaced", "The compacted part of a log has at most one record of each key.", "manual"
+    "CompactionRemovesReplaced",
+    "The compacted part of a log has at most one record of each key.",
+    "manual",
+    kind=MECHANISM,
 )
 
 

@@ -25,7 +25,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.replays import TOMBSTONE, Epochs, LastRecords, Offsets, Producers, ResumedReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
@@ -44,15 +44,21 @@ LOG_STATE = Rule(
     "A replica's leader epoch cache, checkpoint and producer state equal a replay of its log.",
     "KIP-101, KIP-98",
     assumes=(),
+    kind=MECHANISM,
 )
 GROUP_STATE = Rule(
-    "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual", assumes=()
+    "GroupStateMatchesLog",
+    "A coordinator's offsets and stable groups equal a replay of its log.",
+    "manual",
+    assumes=(),
+    kind=MECHANISM,
 )
 TRANSACTION_STATE = Rule(
     "TxnStateMatchesLog",
     "A transaction coordinator's state of an id equals the id's last record.",
     "KIP-98",
     assumes=(),
+    kind=MECHANISM,
 )
 
 #: The rule for each kind of a coordinator's report.

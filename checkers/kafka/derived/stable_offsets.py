@@ -22,7 +22,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
 from fencepost.checkers.state.partition_ledger import RemoteCopy
@@ -38,6 +38,7 @@ LSO = Rule(
     "A replica's last stable offset and its open and aborted transactions follow from its log.",
     "KIP-98",
     assumes=(),
+    kind=MECHANISM,
 )
 
 

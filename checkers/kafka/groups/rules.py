@@ -1,13 +1,13 @@
 """The rules of this package. The first four names are those of the TLA+ specification of KIP-848."""
 
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Assumption, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, Assumption, Rule
 
 _SOURCE = "KIP-848"
 
 
 def _of_coordinators(name: str, statement: str) -> Rule:
-    """Return a rule that a coordinator of the consumer protocol keeps on its own, whatever else fails."""
-    return Rule(name, statement, _SOURCE, modes=(KRAFT,), assumes=())
+    """Return a mechanism that a coordinator of the consumer protocol keeps on its own, whatever else fails."""
+    return Rule(name, statement, _SOURCE, modes=(KRAFT,), assumes=(), kind=MECHANISM)
 
 
 LEGAL_TARGET = _of_coordinators(
@@ -37,6 +37,7 @@ FOLLOWS = Rule(
     "GroupFollowsRequests",
     "A group's members, subscriptions, assignments and timeouts are those that its members' requests ask for.",
     "KIP-345, KIP-848",
+    kind=MECHANISM,
 )
 TRUE_RESPONSE = Rule(
     "GroupResponseIsTrue",

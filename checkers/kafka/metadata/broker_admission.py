@@ -21,7 +21,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -34,24 +34,28 @@ CAUGHT_UP = Rule(
     "brokers know that it leads nothing.",
     "KIP-631",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 ONE_CHANGE = Rule(
     "ShutdownAwaitsOneChange",
     "A controlled shutdown waits for the change that moved the broker's leaderships, and not for later ones.",
     "KAFKA-14292",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 LEADS_NOTHING = Rule(
     "ShutdownLeadsNothing",
     "A controlled shutdown ends only when the broker leads no partition.",
     "KIP-631",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 NOT_SPURIOUS = Rule(
     "NoSpuriousFencing",
     "The controller fences a broker for silence only if no heartbeat has arrived for a whole session.",
     "KAFKA-15019",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 

@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -24,12 +24,14 @@ EPOCH_UNIQUE = Rule(
     "BrokerEpochUnique",
     "A broker epoch belongs to one incarnation of one broker, and the next incarnation gets a higher one.",
     "KIP-380",
+    kind=MECHANISM,
 )
 EPOCH_ON_RESTART = Rule(
     "BrokerEpochOnlyOnRestart",
     "A broker keeps its broker epoch until it restarts or is unregistered.",
     "KAFKA-16952",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 

@@ -22,7 +22,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION, WITH_QUORUM, ZK, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import sender_of
@@ -41,6 +41,7 @@ PREFIX = Rule(
     "A controller becomes active only after it has loaded all metadata of earlier epochs.",
     "KAFKA-15345",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 IN_MIGRATION = Rule(
     "SingleControllerInMigration",

@@ -16,7 +16,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, ZK, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
@@ -30,6 +30,7 @@ PARTITION_EPOCH = Rule(
     "The controller accepts an ISR change only for the current partition epoch, and a partition's epochs never "
     "decrease.",
     "KIP-497",
+    kind=MECHANISM,
 )
 TOPIC_ID = Rule(
     "TopicIdConsistency",
@@ -41,6 +42,7 @@ BOOTSTRAP = Rule(
     "The first committed record of a new cluster sets `metadata.version`.",
     "KAFKA-20839",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 

@@ -31,7 +31,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.progress import DUAL_WRITE, dual_write_limit_us
@@ -59,6 +59,7 @@ UP_TO = Rule(
     "ZooKeeper has all metadata up to the offset stored in the znode `/migration`.",
     "KAFKA-15010",
     modes=(MIGRATION,),
+    kind=MECHANISM,
 )
 WHOLE = Rule(
     "RolledBackWhole",

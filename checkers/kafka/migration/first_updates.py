@@ -11,7 +11,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -24,6 +24,7 @@ UPDATED = Rule(
     "Before a KRaft controller begins dual writes, it sends the metadata to each ZooKeeper-mode broker.",
     "KIP-866",
     modes=(MIGRATION,),
+    kind=MECHANISM,
 )
 
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
@@ -43,6 +43,7 @@ ONE_SIDE = Rule(
     "Before it takes over from ZooKeeper, the quorum commits nothing but registrations.",
     "KIP-866",
     modes=(MIGRATION,),
+    kind=MECHANISM,
 )
 
 

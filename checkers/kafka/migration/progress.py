@@ -32,7 +32,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.tables import takes_over
@@ -64,6 +64,7 @@ DUAL_WRITE = _rule(
     "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes, and each "
     "change reaches ZooKeeper, within a time limit.",
     source="KAFKA-16171",
+    kind=MECHANISM,
 )
 
 

@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import WIPED_DISK
 from fencepost.checkers.state.shared import SharedState
@@ -39,11 +39,13 @@ DURABLE = Rule(
     "A node syncs a vote, epoch, snapshot or log entry before it acknowledges or uses it.",
     "Raft, Zab",
     assumes=(),
+    kind=MECHANISM,
 )
 KEPT = Rule(
     "PromiseKept",
     "No vote, accepted epoch or acknowledgement is withdrawn, and no producer id is given out twice.",
     "Raft, Zab, KIP-730",
+    kind=MECHANISM,
 )
 
 _PRODUCER_IDS = ("producer id", "producer id block")

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
@@ -48,6 +48,7 @@ VOTE_ONCE = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     assumes=(),
+    kind=MECHANISM,
 )
 MONOTONIC_EPOCH = Rule(
     "MonotonicEpoch",
@@ -55,6 +56,7 @@ MONOTONIC_EPOCH = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     assumes=(),
+    kind=MECHANISM,
 )
 
 

@@ -31,7 +31,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -47,12 +47,14 @@ LOG_MATCHING = Rule(
     "Metadata logs that have a batch with the same offset and epoch are equal up to that batch.",
     "Raft",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 MAJORITY = Rule(
     "MajorityReachedHighWatermark",
     "A majority of the voters has synced all metadata below the leader's high watermark.",
     "KIP-595",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 COMPLETENESS = Rule(
     "LeaderCompleteness",
@@ -71,6 +73,7 @@ MONOTONIC = Rule(
     "The high watermark of the metadata log never decreases within a process, or from one leader to the next.",
     "KIP-595",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 NO_TRUNCATION = Rule(
     "NoTruncationBelowHighWatermark",
@@ -78,12 +81,14 @@ NO_TRUNCATION = Rule(
     "KAFKA-12460",
     modes=WITH_QUORUM,
     assumes=(),
+    kind=MECHANISM,
 )
 NO_ILLEGAL_STATE = Rule(
     "NoIllegalState",
     "No Raft replica or controller exits because of an impossible state.",
     "KIP-595",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 

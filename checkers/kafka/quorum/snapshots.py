@@ -25,7 +25,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
@@ -41,12 +41,22 @@ AT_LOG_START = Rule(
     "log.",
     "KIP-630",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 DURABLE = Rule(
-    "SnapshotDurable", "A snapshot is synced before it gets its final name.", "KIP-630", modes=WITH_QUORUM, assumes=()
+    "SnapshotDurable",
+    "A snapshot is synced before it gets its final name.",
+    "KIP-630",
+    modes=WITH_QUORUM,
+    assumes=(),
+    kind=MECHANISM,
 )
 NEVER_LOAD = Rule(
-    "LeaderNeverLoadSnapshot", "The active controller never loads a snapshot.", "KIP-630", modes=WITH_QUORUM
+    "LeaderNeverLoadSnapshot",
+    "The active controller never loads a snapshot.",
+    "KIP-630",
+    modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 EQUIVALENCE = Rule(
     "SnapshotEquivalence",
@@ -59,6 +69,7 @@ NOT_STARTING = Rule(
     "A broker writes no snapshot before it has caught up with its own registration.",
     "KAFKA-13968",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 

@@ -30,7 +30,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
-from fencepost.checkers.core.rule import WITH_QUORUM, ZK
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.final_state import AWAIT, Operator, Server, read
@@ -85,6 +85,7 @@ STRAY = timed_rule(
     "A broker deletes the log of a partition of which it is no longer a replica.",
     source="KAFKA-16120",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
 )
 
 #: Metadata that was applied this shortly before the end need not have reached every node.

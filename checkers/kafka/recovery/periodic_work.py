@@ -24,7 +24,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MIGRATION
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
@@ -35,11 +35,14 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 
 LAGGING = timed_rule(
-    "LaggingFollowerRemoved", "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`."
+    "LaggingFollowerRemoved",
+    "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
+    kind=MECHANISM,
 )
 PREFERRED = timed_rule(
     "PreferredLeaderRestored",
     "Automatic balancing elects an in-sync preferred replica within one interval.",
+    kind=MECHANISM,
 )
 
 #: The time for messages and disks.

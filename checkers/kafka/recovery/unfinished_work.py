@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, Rule
+from fencepost.checkers.core.rule import KRAFT, MECHANISM, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
@@ -35,6 +35,7 @@ REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is 
 RESIGNS = timed_rule(
     "CoordinatorResigns",
     "A broker unloads the groups of a partition that it no longer leads, and its transactions before it loads again.",
+    kind=MECHANISM,
 )
 REBALANCE = timed_rule("RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.")
 ANSWERED = timed_rule("RequestAnswered", "A running server answers every request, even if too late.")

@@ -21,7 +21,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -35,6 +35,7 @@ ANSWERED = Rule(
     "An `acks=all` write or an offset commit is acknowledged only after the high watermark has passed it.",
     "manual",
     assumes=(),
+    kind=MECHANISM,
 )
 READ = Rule("OnlyCommittedRead", "A consumer gets only records below a high watermark.", "manual", assumes=())
 FETCHED = Rule(
@@ -43,7 +44,9 @@ FETCHED = Rule(
     "KIP-447",
     assumes=(),
 )
-WITHIN = Rule("HighWatermarkWithinLog", "A replica's high watermark is never outside its log.", "TLA+", assumes=())
+WITHIN = Rule(
+    "HighWatermarkWithinLog", "A replica's high watermark is never outside its log.", "TLA+", assumes=(), kind=MECHANISM
+)
 
 
 class Commitment(BaseChecker):

@@ -19,7 +19,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, PartitionMetadata
@@ -34,6 +34,7 @@ CLEAN_ELECTION = Rule(
     "ElectionIsClean",
     "A partition's new leader comes from its ISR, unless a request or a setting allows an unclean election.",
     "KIP-106, KIP-460",
+    kind=MECHANISM,
 )
 _SETTING = "unclean.leader.election.enable"
 

@@ -31,7 +31,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.metadata_view import PartitionChange, identity
@@ -50,7 +50,11 @@ ONE_LEADER = Rule(
     assumes=INTACT_RECORDS,
 )
 LEADER_IN_ISR = Rule(
-    "LeaderInIsr", "The leader of a partition is in the controller's committed ISR.", "TLA+", assumes=INTACT_RECORDS
+    "LeaderInIsr",
+    "The leader of a partition is in the controller's committed ISR.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 IN_SYNC = Rule(
     "OnlyInSyncReplicasJoin",
@@ -58,12 +62,14 @@ IN_SYNC = Rule(
     " leader's epoch.",
     "KAFKA-7128",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 NEVER_EMPTY = Rule(
     "IsrNeverEmpty",
     "An ISR keeps its last member, unless eligible leader replicas are on.",
     "KIP-966",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 FENCED = Rule(
     "NoFencedBrokerInIsr",
@@ -72,6 +78,7 @@ FENCED = Rule(
     "KIP-841",
     modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 UNCLEAN = Rule(
     "UncleanReplicaExcluded",
@@ -80,12 +87,14 @@ UNCLEAN = Rule(
     "KIP-903",
     modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 SUPERSET = Rule(
     "ReplicationQuorumSuperset",
     "The current leader waits for every member of the controller's committed ISR before it commits a record.",
     "KIP-497",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 COMPARED = Rule(
     "IsrComparedAndSet",
@@ -93,6 +102,7 @@ COMPARED = Rule(
     "KIP-497",
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 
 

@@ -38,7 +38,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
 from fencepost.checkers.state.event_index import NOW
@@ -55,18 +55,21 @@ WEAK = Rule(
     "Every replica that a leader counts as in sync has the leader's log up to the high watermark.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 STRONG = Rule(
     "StrongIsr",
     "Every member of the controller's committed ISR has the current leader's log up to the high watermark.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 CANDIDATES = Rule(
     "LeaderCandidateCompleteness",
     "Every replica that can be elected cleanly has all committed records.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 MATCHING = Rule(
     "LogMatching",
@@ -80,6 +83,7 @@ MONOTONIC = Rule(
     "first fetch.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
 )
 
 

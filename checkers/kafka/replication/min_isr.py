@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -37,6 +37,7 @@ HIGH_WATERMARK = Rule(
     "The high watermark advances only while the ISR has `min.insync.replicas` members.",
     "KAFKA-15583",
     assumes=(),
+    kind=MECHANISM,
 )
 
 

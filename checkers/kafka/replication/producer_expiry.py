@@ -9,14 +9,17 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import seconds
 
 PRODUCER_KEPT = Rule(
-    "ProducerKeptUntilExpiry", "A replica forgets a producer only after `producer.id.expiration.ms`.", "KIP-854"
+    "ProducerKeptUntilExpiry",
+    "A replica forgets a producer only after `producer.id.expiration.ms`.",
+    "KIP-854",
+    kind=MECHANISM,
 )
 
 

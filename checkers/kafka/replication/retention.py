@@ -27,7 +27,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.event_index import NOW
@@ -63,6 +63,7 @@ RETURNS = Rule(
     "FollowerBehindStartReturns",
     "A follower whose log ends below its leader's log start offset begins again there.",
     "AbstractFetcherThread",
+    kind=MECHANISM,
 )
 
 

@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import MECHANISM
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.share_groups.rules import leader_words, loss_of_state, partition_by_id, share_rule
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, NODE_MISSING, NOT_OBSERVED, Cause
@@ -33,12 +34,18 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
-REPLAY = share_rule("ShareStateMatchesLog", "A replay of `__share_group_state` gives the states that its writer had.")
+REPLAY = share_rule(
+    "ShareStateMatchesLog", "A replay of `__share_group_state` gives the states that its writer had.", kind=MECHANISM
+)
 PRUNED = share_rule(
-    "ShareStatePruned", "`__share_group_state` is pruned up to the oldest snapshot that is still needed."
+    "ShareStatePruned",
+    "`__share_group_state` is pruned up to the oldest snapshot that is still needed.",
+    kind=MECHANISM,
 )
 ASSIGNED = share_rule(
-    "SharePartitionsAssigned", "Each partition of a share group goes to subscribers, and each of them gets one."
+    "SharePartitionsAssigned",
+    "Each partition of a share group goes to subscribers, and each of them gets one.",
+    kind=MECHANISM,
 )
 SERVED = share_rule("ShareGroupServed", "After the faults, a member of each share group can fetch from its partitions.")
 SUBSCRIBED = share_rule("ShareOnlySubscribed", "A member gets no record of a topic from which it has unsubscribed.")

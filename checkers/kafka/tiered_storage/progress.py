@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import MECHANISM
 from fencepost.checkers.kafka.deadlines import RecoveryChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.kafka.tiered_storage.segments import tiering_rule
@@ -38,7 +39,9 @@ from fencepost.histories.tiered_storage import AS_WHOLE_LOG, CATCH_UP_ROUNDS, RE
 CATCHES_UP = tiering_rule(
     "TieringCatchesUp", "After the faults, a leader copies its closed segments, and both tiers delete what has expired."
 )
-NO_ORPHAN = tiering_rule("NoOrphanedSegment", "The metadata topic lists each segment that the remote store has.")
+NO_ORPHAN = tiering_rule(
+    "NoOrphanedSegment", "The metadata topic lists each segment that the remote store has.", kind=MECHANISM
+)
 
 
 class _Offsets(NamedTuple):

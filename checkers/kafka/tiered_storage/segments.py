@@ -18,7 +18,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
+from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHANISM, Rule, RuleKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
@@ -34,9 +34,9 @@ from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import SegmentState
 
 
-def tiering_rule(name: str, statement: str) -> Rule:
+def tiering_rule(name: str, statement: str, kind: RuleKind = GUARANTEE) -> Rule:
     """Return a rule of tiered storage. Each rests on the records of the metadata topic."""
-    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS)
+    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS, kind)
 
 
 IN_SOME_TIER = tiering_rule(
@@ -44,12 +44,20 @@ IN_SOME_TIER = tiering_rule(
     "Each committed offset from the log start on is in the leader's local log, or in a finished remote segment.",
 )
 AGREE = tiering_rule("TiersAgree", "A read from the remote store returns the records that the leader's log had.")
-START_SURVIVES = tiering_rule("LogStartSurvivesRestart", "A restart does not lower the start of a tiered log.")
-ONLY_STABLE = tiering_rule("OnlyStableOffsetsCopied", "A leader copies nothing above its last stable offset.")
-COPIED_FIRST = tiering_rule(
-    "CopiedBeforeLocalDeletion", "Above the log start, a replica deletes only records whose copy has finished."
+START_SURVIVES = tiering_rule(
+    "LogStartSurvivesRestart", "A restart does not lower the start of a tiered log.", kind=MECHANISM
 )
-REBUILT = tiering_rule("RebuiltFollowerMatchesLeader", "A follower is rebuilt only from a segment of its leader's log.")
+ONLY_STABLE = tiering_rule(
+    "OnlyStableOffsetsCopied", "A leader copies nothing above its last stable offset.", kind=MECHANISM
+)
+COPIED_FIRST = tiering_rule(
+    "CopiedBeforeLocalDeletion",
+    "Above the log start, a replica deletes only records whose copy has finished.",
+    kind=MECHANISM,
+)
+REBUILT = tiering_rule(
+    "RebuiltFollowerMatchesLeader", "A follower is rebuilt only from a segment of its leader's log.", kind=MECHANISM
+)
 
 
 class RemoteSegments(BaseChecker):

@@ -13,7 +13,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
@@ -27,6 +27,7 @@ REMOVES_DEAD = Rule(
     "Before a new controller is ready, it removes the unregistered brokers from each ISR, except its last member.",
     "ReplicaStateMachine",
     modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 
 

@@ -27,7 +27,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.zookeeper.trees import CommittedTrees
@@ -48,12 +48,14 @@ MONOTONIC_EPOCH = Rule(
     "Zab",
     modes=WITH_ZOOKEEPER,
     assumes=(),
+    kind=MECHANISM,
 )
 LOG_MATCHING = Rule(
     "ZkLogMatching",
     "In every log, a zxid names the same transaction with the same predecessor.",
     "Zab",
     modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 TOTAL_ORDER = Rule(
     "ZkTotalOrder",
@@ -68,7 +70,11 @@ DURABLE = Rule(
     modes=WITH_ZOOKEEPER,
 )
 NO_ILLEGAL_STATE = Rule(
-    "ZkNoIllegalState", "No ZooKeeper server exits because of an impossible state.", "Zab", modes=WITH_ZOOKEEPER
+    "ZkNoIllegalState",
+    "No ZooKeeper server exits because of an impossible state.",
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 
 

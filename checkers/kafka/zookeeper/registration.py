@@ -13,7 +13,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import INTACT_CLOCKS, MECHANISM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -27,6 +27,7 @@ OWNED_BY_SESSION = Rule(
     "KAFKA-7165",
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_CLOCKS,
+    kind=MECHANISM,
 )
 
 
@@ -77,6 +78,7 @@ REFUSED = Rule(
     "A controller accepts no ISR with a broker that it knows to be unregistered or shutting down.",
     "KIP-841",
     modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 
 

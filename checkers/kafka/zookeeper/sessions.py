@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
@@ -48,6 +48,7 @@ SESSION_KEPT = Rule(
     "A session expires only if the leader has not heard from its client for the session timeout.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 WATCH_BEFORE_DATA = Rule(
     "ZkWatchBeforeData",

@@ -9,7 +9,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -21,6 +21,7 @@ CURRENT = Rule(
     "A response's `mzxid` and `pzxid` reflect every change up to its zxid.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    kind=MECHANISM,
 )
 
 _WRITES = frozenset({"Create", "SetData", "Delete"})
