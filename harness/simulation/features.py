@@ -49,6 +49,10 @@ class Feature(Enum):
     OFFSET_EXPIRY = auto()
     #: Requests are held while a role moves away and back. Consumers give them up before their sessions expire.
     LATE_REQUESTS = auto()
+    #: The quorum and the ensemble have more than three servers, so two can miss the same commits.
+    LARGE_QUORUM = auto()
+    #: Nodes return in another order than they left, slowly, or for a second time.
+    UNEVEN_RETURNS = auto()
 
 
 _IN_EVERY_MODE = {
@@ -61,6 +65,8 @@ _IN_EVERY_MODE = {
     Feature.CLOCK_LEAP: 12,
     Feature.OFFSET_EXPIRY: 8,
     Feature.LATE_REQUESTS: 6,
+    Feature.LARGE_QUORUM: 6,
+    Feature.UNEVEN_RETURNS: 8,
 }
 _WITHOUT_RESTARTS = {Feature.FRAGILE_SETTINGS: 12}
 #: By mode, one in how many seeds has each feature.

@@ -106,6 +106,8 @@ _RARE_ONE_IN = 16
 _MOVING_ROLES = "elect-leader,reassign-partition,reset"
 #: (number of brokers, weight)
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
+#: The same for the controllers and the ZooKeeper servers of a seed with a large quorum.
+_VOTERS = ((5, 4), (4, 1))
 _RACKS = ("a", "b", "c")
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
@@ -151,6 +153,8 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
     combined = rng.chance(1, 8)  # each controller is a broker too
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
     features = features_of(spec.mode, spec.seed)
+    if Feature.LARGE_QUORUM in features:
+        shape = _with_large_quorum(shape, spec)
     if Feature.RACKS in features:
         shape = replace(shape, racks=tuple(_RACKS[place % len(_RACKS)] for place in range(brokers)))
     if Feature.OFFSETS_IN_ZOOKEEPER in features and not _has_own_consumers(spec):
@@ -160,6 +164,14 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
         # A named release decides about eligible leader replicas, so the seed must not.
         needed = {_ELR_SETTING: "false"} | spec.release.with_defaults(needed)
     return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
+
+
+def _with_large_quorum(shape: Shape, spec: RunSpec) -> Shape:
+    rng = Stream(spec.seed, "quorum size")
+    controllers, zookeepers = rng.weighted(_VOTERS), rng.weighted(_VOTERS)
+    if spec.mode != "zk":
+        shape = replace(shape, controllers=min(controllers, shape.brokers) if shape.combined else controllers)
+    return replace(shape, zookeepers=zookeepers) if spec.mode in ON_ZOOKEEPER else shape
 
 
 def _has_own_consumers(spec: RunSpec) -> bool:

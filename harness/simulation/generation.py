@@ -58,7 +58,15 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import GROUP_MESSAGES
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.selection import ALL, generate_late_requests, generate_schedule, named_kinds, plan_of
+from fencepost.nemesis.generators.registry import IN_LARGE_QUORUM, UNEVEN_RETURNS
+from fencepost.nemesis.generators.selection import (
+    ALL,
+    generate_episodes,
+    generate_late_requests,
+    generate_schedule,
+    named_kinds,
+    plan_of,
+)
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.sequences.outages import faults_after, with_outage
 
@@ -75,6 +83,7 @@ _ASKED_TRANSACTIONS_FACTOR = 2
 _TARGETED_TRANSACTION_PARTITIONS = 3
 _LEAPS_US = (60_000_000, 3_600_000_000)
 _LEAP_SHORTFALL_US = 10_000_000
+_EPISODES = {Feature.LARGE_QUORUM: IN_LARGE_QUORUM, Feature.UNEVEN_RETURNS: UNEVEN_RETURNS}
 #: The messages that only members with group.protocol=classic send and receive.
 _CLASSIC_MESSAGES = tuple(name for name in GROUP_MESSAGES if not name.startswith(("FindCoordinator", "Offset")))
 
@@ -134,11 +143,16 @@ def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
         for _ in range(rng.between(2, 5)):
             faults += _clock_leap(rng, spec, timing, min(_LEAPS_US))
     if Feature.LATE_REQUESTS in features:
-        quiet_us = plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed).quiet_us
-        faults += generate_late_requests(
-            Stream(spec.seed, "late requests"), replace(timing, end_us=quiet_us or timing.end_us)
-        )
+        faults += generate_late_requests(Stream(spec.seed, "late requests"), _until_quiet(spec, timing))
+    for feature, episodes in _EPISODES.items():
+        if feature in features:
+            faults += generate_episodes(Stream(spec.seed, feature.name), _until_quiet(spec, timing), episodes)
     return faults
+
+
+def _until_quiet(spec: RunSpec, timing: FaultTiming) -> FaultTiming:
+    quiet_us = plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed).quiet_us
+    return replace(timing, end_us=quiet_us or timing.end_us)
 
 
 def _clock_leap(rng: Stream, spec: RunSpec, timing: FaultTiming, offset_us: int) -> list[Fault]:

@@ -275,6 +275,13 @@ LATE_REQUESTS = (
     (Entry("outlived-request", 1, returns.outlived_request), 2),
     (Entry("forgotten-commit", 1, returns.forgotten_commit), 6),
 )
+#: The further episodes of a seed with a large quorum, and of one with uneven returns, each with its group.
+IN_LARGE_QUORUM = ((Entry("overtaken-follower", 1, returns.overtaken_follower), groups.quorum),)
+UNEVEN_RETURNS = (
+    (Entry("overtaken-follower", 1, returns.overtaken_follower), groups.replicas),
+    (Entry("slow-return", 1, returns.slow_return), groups.controller),
+    (Entry("unclean-after-clean", 1, returns.unclean_after_clean), groups.replicas),
+)
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.producers, 9),

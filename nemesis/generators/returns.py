@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from fencepost.nemesis.core.events import FAULT_BEGAN, SENT
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.generators.steps.choices import (
@@ -12,12 +12,16 @@ from fencepost.nemesis.generators.steps.choices import (
     cut_from_peers,
     fault_of,
     hold_at,
+    outlasting_us,
     requests_of,
     stop_of,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.kraft import HERE, hit_by
+
+#: A node has registered again after about so many kinds of message.
+_FIRST_MESSAGES = 16
 
 
 def relapse(context: Context) -> list[Fault]:
@@ -54,6 +58,46 @@ def comeback(context: Context) -> list[Fault]:
     sent = at(context, SENT + rng.choice(group.commands), on={**group.member, "but": cut.name})
     hold = hold_at(context, sent, rng.between(context.timeout_us // 2, context.timeout_us * 2))
     return [write, replace(cut, until=Trigger(FAULT_BEGAN, after=hold.name)), hold]
+
+
+def overtaken_follower(context: Context) -> list[Fault]:
+    """Stop two followers, one after the other. The second returns first, and may lead when the first is back."""
+    rng, group, timeout_us = context.rng, context.group, context.timeout_us
+    first = stop_of(context, group.follower, 6 * timeout_us)
+    context = context.after(first)
+    later = at(context, FAULT_BEGAN, delay_us=rng.between(timeout_us // 4, timeout_us))
+    second = stop_of(context, {**group.follower, "but": first.name}, rng.between(timeout_us, 2 * timeout_us), later)
+    context = context.after(second)
+    caught_up = at(context, FAULT_ENDED, delay_us=rng.between(timeout_us // 4, timeout_us))
+    leader = stop_of(context, group.leader, brief_us(context), caught_up)
+    return [replace(first, until=Trigger(FAULT_BEGAN, after=leader.name)), second, leader]
+
+
+def slow_return(context: Context) -> list[Fault]:
+    """Restart a follower, and hold some of its first messages, so that others know of its return before it does."""
+    rng = context.rng
+    faults = [stop_of(context, context.group.follower, rng.choice((brief_us, outlasting_us))(context))]
+    back = fault_of(
+        context.after(*faults), "pause", at(context.after(*faults), FAULT_ENDED), hit_by(context.next_name), 1
+    )
+    faults.append(back)
+    for count in range(1, _FIRST_MESSAGES + 1):
+        if rng.chance(1, 3):
+            sent = Trigger(SENT_NEW, count, context.at_us, after=back.name, by=back.name)
+            faults.append(hold_at(context.after(*faults), sent, brief_us(context)))
+    return faults
+
+
+def unclean_after_clean(context: Context) -> list[Fault]:
+    """Shut the leader down. Later it loses its power, while it has writes that a follower has missed."""
+    rng, group, timeout_us = context.rng, context.group, context.timeout_us
+    clean = fault_of(context, "shutdown", None, group.leader, rng.between(timeout_us // 4, timeout_us))
+    context = context.after(clean)
+    rejoined = at(context, FAULT_ENDED, delay_us=rng.between(timeout_us, 2 * timeout_us))
+    away = stop_of(context, {**group.follower, "but": clean.name}, 3 * timeout_us, rejoined)
+    context = context.after(away)
+    alone = at(context, FAULT_BEGAN, delay_us=rng.between(timeout_us, 2 * timeout_us))
+    return [clean, away, fault_of(context, "power-loss", alone, hit_by(str(clean.name)), brief_us(context))]
 
 
 def outlived_request(context: Context) -> list[Fault]:

@@ -27,7 +27,7 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.generator import in_time
-from fencepost.nemesis.generators.groups import migration
+from fencepost.nemesis.generators.groups import GroupOf, migration
 from fencepost.nemesis.generators.steps.exchanges import with_broken_returns
 from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
@@ -178,6 +178,15 @@ def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault
         for _ in range(count)
         for fault in replace(swarm, entries=[(entry, 1)]).episode(rng.between(timing.begin_us, middle_us))[0]
     ]
+
+
+def generate_episodes(
+    rng: RandomSource, timing: FaultTiming, episodes: Sequence[tuple[registry.Entry, GroupOf]]
+) -> list[Fault]:
+    """Return each episode once, in its group. They begin in the first half of the faults."""
+    swarm, middle_us = _swarm_of(rng, timing, ALL), (timing.begin_us + timing.end_us) // 2
+    swarms = [replace(swarm, entries=[(entry, 1)], groups=[(group, 1)]) for entry, group in episodes]
+    return [fault for one in swarms for fault in one.episode(rng.between(timing.begin_us, middle_us))[0]]
 
 
 def episodes_of_missing(

@@ -96,3 +96,22 @@ def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_t
             )
             for spec in specs
         )
+
+
+@pytest.mark.parametrize(
+    ("mode", "servers"),
+    [("kraft", "controllers"), ("zk", "zookeepers"), ("migration", "controllers"), ("migration", "zookeepers")],
+)
+def test_default_seeds_draw_the_size_of_the_quorum(mode, servers):
+    shapes = [with_generated_cluster(RunSpec(seed, mode, draws_cluster=True)).shape for seed in range(200)]
+    assert {getattr(shape, servers) for shape in shapes} == {3, 4, 5}
+    assert all(shape.controllers <= shape.brokers for shape in shapes if shape.combined)
+
+
+def test_a_seed_with_uneven_returns_cuts_the_power_of_a_broker_that_it_has_shut_down():
+    seeds = (seed for seed in range(100) if features_of("kraft", seed)[-1:] == [Feature.UNEVEN_RETURNS])
+    specs = (RunSpec(seed, draws_cluster=True) for seed in seeds)
+    faults = Execution(next(spec for spec in specs if "all" in with_generated_cluster(spec).draw_from)).spec.schedule
+    shut_down = {fault.name for fault in faults if fault.kind == "shutdown" and fault.name}
+    assert faults[-1].kind == "power-loss"
+    assert faults[-1].target["name"] in shut_down
