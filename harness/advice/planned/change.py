@@ -1,31 +1,32 @@
 """Turns today's files and the planned ones into a procedure, and says what that procedure does not cover."""
 
-import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.harness.advice.cluster.deployment import deployment_of
+from fencepost.harness.advice.planned import checks
+from fencepost.harness.advice.planned.differences import Differences, differences_of
 from fencepost.harness.advice.planned.migration_progress import is_migrating, progress_of
 from fencepost.harness.advice.planned.nodes import Nodes, deployed_nodes, on_same_hosts, with_copies
-from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS, Move, Roll
+from fencepost.harness.advice.planned.roll import Move, Roll
 from fencepost.harness.cluster_files.described.description import Description, Platform
 from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactName, unread
 from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters
 from fencepost.harness.runtime.text.name_lists import some
+from fencepost.harness.simulation.procedures.validation import check_settings
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.cluster.unmodelled import UNMODELLED
-from fencepost.model.configuration.known import DYNAMIC_QUORUM
-from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, CONNECT, MIGRATION, ROLES
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
+from fencepost.model.procedures.settings import CLUSTER_ID, CONNECT, MIGRATION, ROLES, NodeSettings
 from fencepost.model.procedures.steps import Procedure, Role, Step
 
-#: Fewer partitions fail in the same ways, and take less time.
-_SMALLER = {"offsets.topic.num.partitions": "3"}
-#: A change of these can cut nodes off from each other, and is not simulated.
-_OF_CONNECTIONS = re.compile(r"listener|ssl\.|sasl\.|security|principal|[pP]ort$|metadata\.log\.dir|dataLogDir")
-#: A migration adds the controllers' listener to these.
-_OF_QUORUM_LISTENER = ("controller.listener.names", "listener.security.protocol.map")
+_OFFSETS_PARTITIONS = "offsets.topic.num.partitions"
+_MOST_NAMED = 4
+_LEFT_BEHIND = (
+    "the planned files switch to KRaft without a migration, so the topics and all other metadata are left behind in "
+    "ZooKeeper; migrate first (see advise --migration)"
+)
 _NEEDED_FACTS = (
     FactName.ALL_READ,
     FactName.GUESSES,
@@ -43,7 +44,9 @@ class PlannedChange:
     #: Its procedure has the steps that lead to today's state, which only a migration needs.
     spec: RunSpec
     roll: Roll
+    #: Empty if the change cannot be simulated.
     moves: Sequence[Move]
+    differences: Differences
     #: What is wrong with the planned files, whatever the simulation shows.
     contradictions: Sequence[str]
     #: Why a simulation without a failure would prove nothing.
@@ -73,36 +76,69 @@ def planned_change(
     typed, vouched: the names of --broker-property and --assume.
     """
     old, new = _both_with_all_nodes(spec, today, planned)
+    versions = [version_of(files.release or RELEASE_OF_MODE[spec.mode]) or (0, 0) for files in (today, planned)]
+    problems = checks.new_problems(spec, today, old, new, (versions[0], versions[1]))
+    spec, fixed = _with_mode(spec, old, new), {*typed, _OFFSETS_PARTITIONS}
+    roll = Roll(old, new, spec, fixed)
+    spec = _with_procedure(spec, roll, old, new, planned)
+    differences = differences_of(today, planned, (old, new), fixed)
+    if planned.release != today.release:
+        differences.untested.insert(0, "the release")
+    facts = _failing_facts(planned, spec, vouched, [*_untested_facts(differences)])
+    wrong = [fact for fact in facts if fact.holds is False and fact.name in (FactName.CLUSTER, FactName.ENSEMBLE)]
+    open_facts = [fact for fact in (*facts, *_failing_facts(today, spec, vouched)) if fact not in wrong]
+    contradictions = [
+        *(progress_of(planned).obstacles if is_migrating(planned) else (f"{f.words}; {f.remedy}" for f in wrong)),
+        *(f"{problem.headline}. {problem.sentence}" for problem in problems if problem.headline),
+    ]
+    other_rolls = [f"{words}, which is not simulated" for words in checks.other_rolls(today, old, new)]
+    doubts = [
+        *other_rolls,
+        *(f"{words}, so older records are deleted" for words in checks.shorter_retention(today, planned)),
+        *(f"{fact.words}; {fact.remedy}, or --assume {fact.name}" for fact in open_facts),
+        *(problem.sentence for problem in problems if problem.gap and not problem.headline),
+        *checks.last_replicas(spec, today, old, new),
+    ]
+    moves = [] if other_rolls else roll.moves(planned.platform, restarts_all=planned.release != today.release)
+    if moves and spec.mode == "migration" and not is_migrating(today) and not is_migrating(planned):
+        contradictions.append(_LEFT_BEHIND)
+        moves = [] if any(node.role is Role.COMBINED for node in new.values()) else moves
+    notes = [*_notes(spec, old, new, differences), *(one.sentence for one in problems if not (one.gap or one.headline))]
+    change = PlannedChange(spec, roll, moves, differences, contradictions, list(dict.fromkeys(doubts)), notes)
+    if moves:
+        for name, node in new.items():
+            file = roll.file_of(node)
+            where = f"--planned: {node.host or name}"
+            check_settings(spec, NodeSettings(file, node.role is Role.ZOOKEEPER), file, where)
+        check_spec(change.spec_with(list(change.steps.values())), "--planned")
+    return change
+
+
+def _with_mode(spec: RunSpec, old: Nodes, new: Nodes) -> RunSpec:
+    """Return the spec of a migration if the files have nodes of both modes."""
     everything = (*old.values(), *new.values())
     if spec.mode == "zk" and any(node.settings.keys() & {ROLES, MIGRATION} for node in everything):
         controllers = sum("controller" in node.role for node in {**new, **old}.values())
-        spec = replace(spec, mode="migration", shape=replace(spec.shape, controllers=max(1, controllers)))
-    elif spec.mode == "kraft" and any(CONNECT in node.lists for node in everything):
+        return replace(spec, mode="migration", shape=replace(spec.shape, controllers=max(1, controllers)))
+    if spec.mode == "kraft" and any(CONNECT in node.lists for node in everything):
         raise InputError("--planned: these files use ZooKeeper, and a cluster in KRaft mode cannot return to it")
-    roll = Roll(old, new, spec, {*typed, *_SMALLER})
+    return spec
+
+
+def _with_procedure(spec: RunSpec, roll: Roll, old: Nodes, new: Nodes, planned: Description) -> RunSpec:
+    """Return the spec whose procedure leads to today's state."""
     procedure = Procedure(tuple(roll.steps_until_today()), roll.first_files())
-    cluster_ids = [node.settings[CLUSTER_ID] for node in everything if CLUSTER_ID in node.settings]
+    cluster_ids = [node.settings[CLUSTER_ID] for node in (*old.values(), *new.values()) if CLUSTER_ID in node.settings]
     procedure = replace(
         procedure,
         cluster_id=next(iter(cluster_ids), procedure.cluster_id),
         chroot=next((node.chroot for node in old.values() if CONNECT in node.lists), ""),
         checks_stored_voters=checks_stored_voters(planned.release),
     )
-    spec = replace(spec, procedure=procedure, faults=[], duration_us=0, properties=spec.properties | _SMALLER)
-    untested = _untested_settings(old, new)
-    facts = _failing_facts(planned, spec, vouched, [*_untested_facts(today, planned, untested)])
-    wrong = [fact for fact in facts if fact.holds is False and fact.name in (FactName.CLUSTER, FactName.ENSEMBLE)]
-    doubts = [fact for fact in (*facts, *_failing_facts(today, spec, vouched)) if fact not in wrong]
-    change = PlannedChange(
-        spec,
-        roll,
-        roll.moves(planned.platform, restarts_all=planned.release != today.release),
-        progress_of(planned).obstacles if is_migrating(planned) else [f"{fact.words}; {fact.remedy}" for fact in wrong],
-        list(dict.fromkeys(f"{fact.words}; {fact.remedy}, or --assume {fact.name}" for fact in doubts)),
-        list(_notes(spec, old, new, untested)),
-    )
-    check_spec(change.spec_with(list(change.steps.values())), "--planned")
-    return change
+    # Fewer partitions than Kafka's 50 take less time, and fail in the same ways as long as each broker has one.
+    partitions = max(3, spec.shape.brokers * max(1, len(set(spec.shape.racks))))
+    properties = spec.properties | {_OFFSETS_PARTITIONS: str(partitions)}
+    return replace(spec, procedure=procedure, faults=[], duration_us=0, properties=properties)
 
 
 def _both_with_all_nodes(spec: RunSpec, today: Description, planned: Description) -> tuple[Nodes, Nodes]:
@@ -130,36 +166,11 @@ def _both_with_all_nodes(spec: RunSpec, today: Description, planned: Description
     return with_copies(old, Role.BROKER, missing), with_copies(new, Role.BROKER, missing)
 
 
-def _untested_settings(old: Nodes, new: Nodes) -> list[str]:
-    names: set[str] = set()
-    for before, after in ((old[name], new[name]) for name in old.keys() & new.keys()):
-        changed = {name for name, _ in before.others.items() ^ after.others.items()}
-        is_migration = before.settings.get(MIGRATION) != after.settings.get(MIGRATION)
-        names |= changed.difference(_OF_QUORUM_LISTENER if is_migration else ())
-    return sorted(names)
-
-
-def _untested_facts(today: Description, planned: Description, settings: Sequence[str]) -> Iterator[Fact]:
-    changes = [name for name in settings if _OF_CONNECTIONS.search(name) or name in UNMODELLED]
-    if planned.release != today.release:
-        changes.append("the release")
-    if any(sources - planned.volume_sources.get(name, sources) for name, sources in today.volume_sources.items()):
-        changes.append("a volume")
-    old_names, new_names = ({site.name for site in files.sites} for files in (today, planned))
-    if old_names - new_names and new_names - old_names:
-        changes.append(f"the name of {min(old_names - new_names)}")
-    before = {pair for node in today.identities for pair in node.voter_addresses.items()}
-    after = {pair for node in planned.identities for pair in node.voter_addresses.items()}
-    if any(voter in dict(before) for voter, _ in after - before):
-        changes.append("a voter's address")
-    servers = [
-        {node.bootstrap_servers.value for node in files.identities if node.bootstrap_servers}
-        for files in (today, planned)
-    ]
-    if not set(",".join(servers[0]).split(",")) <= {"", *",".join(servers[1]).split(",")}:
-        changes.append(BOOTSTRAP_SERVERS)
-    if changes:
-        yield unread(f"the change of {some(changes)} is not simulated", "", "check it by other means")
+def _untested_facts(differences: Differences) -> Iterator[Fact]:
+    for name in differences.untested[:_MOST_NAMED]:
+        yield unread(f"the change of {name} is not simulated", "", "check it by other means")
+    if others := differences.untested[_MOST_NAMED:]:
+        yield unread(f"the change of {some(others)} is not simulated", "", "check it by other means")
 
 
 def _failing_facts(
@@ -169,9 +180,11 @@ def _failing_facts(
     return [fact for fact in facts if not fact.holds and fact.name in _NEEDED_FACTS and fact.affects is Affects.ALL]
 
 
-def _notes(spec: RunSpec, old: Nodes, new: Nodes, untested: Sequence[str]) -> Iterator[str]:
-    if names := [name for name in untested if name not in FOLDER_SETTINGS]:
-        yield f"only the restart is simulated for {some(names)}"
+def _notes(spec: RunSpec, old: Nodes, new: Nodes, differences: Differences) -> Iterator[str]:
+    if differences.harmless:
+        yield f"known to be harmless: {some(differences.harmless)}"
+    if differences.untested:
+        yield f"not tested: {some(differences.untested)}"
     if leaving := [name for name, node in old.items() if name not in new and "broker" in node.role]:
         yield f"nothing moves the replicas of {some(leaving)}; reassign them first"
     roles = [{**old, **new}[name].role for name in old.keys() ^ new.keys()]

@@ -149,7 +149,8 @@ def rehearse(
     """Simulate the change, in `jobs` processes."""
     rehearsal = Rehearsal(change, must_roll_back, gaps=list(change.doubts), notes=list(change.notes))
     if not change.moves:
-        rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")
+        if not change.doubts and not change.contradictions:
+            rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")
         return rehearsal
     whole = change.spec_with(list(change.steps.values()))
 

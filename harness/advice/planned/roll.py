@@ -72,7 +72,7 @@ class Roll:
             self.ids[name] = next(free for free in (*own, *range(first, STORE_ID)) if free not in self.ids.values())
         return self.ids[name]
 
-    def _file(self, node: DeployedNode) -> dict[str, str | None]:
+    def file_of(self, node: DeployedNode) -> dict[str, str | None]:
         """Return a node's settings, with None for each that only others have."""
         is_zookeeper = node.role is Role.ZOOKEEPER
         alike = [
@@ -91,7 +91,7 @@ class Roll:
 
     def first_files(self) -> dict[int, Changes]:
         """Return the files with which the simulation starts: today's, or in a migration those before it."""
-        files = {self.ids[name]: self._file(node) for name, node in self._today.items()}
+        files = {self.ids[name]: self.file_of(node) for name, node in self._today.items()}
         for name, node in self._today.items():
             if self._spec.mode == "migration" and node.role is not Role.ZOOKEEPER:
                 file = files[self.ids[name]]
@@ -114,7 +114,7 @@ class Roll:
             yield Step(Action.WAIT, until=Condition.DUAL_WRITES)
         for node_id, node in (brokers | controllers).items():
             if ROLES in node.settings and (node_id in brokers or MIGRATION not in node.settings):
-                yield Step(Action.RESTART, (node_id,), self._file(node))
+                yield Step(Action.RESTART, (node_id,), self.file_of(node))
 
     @property
     def has_dual_writes_today(self) -> bool:
@@ -139,7 +139,8 @@ class Roll:
             and (self.changed_settings(name) or (restarts_all and today[name].role is not Role.ZOOKEEPER))
         ]
         new = groupby(
-            (name for name in names if name not in today), lambda name: (planned[name].role, self._file(planned[name]))
+            (name for name in names if name not in today),
+            lambda name: (planned[name].role, self.file_of(planned[name])),
         )
         additions = [self._addition(list(alike)) for _, alike in new]
         leaving = [
@@ -165,12 +166,12 @@ class Roll:
         """Return the names of the settings that change on a node, simulated or not."""
         if name not in self._today or name not in self._planned:
             return []
-        old, new = ({**nodes[name].others, **self._file(nodes[name])} for nodes in (self._today, self._planned))
+        old, new = ({**nodes[name].others, **self.file_of(nodes[name])} for nodes in (self._today, self._planned))
         return sorted(setting for setting in old.keys() | new.keys() if old.get(setting) != new.get(setting))
 
     def _addition(self, names: Sequence[str]) -> Move:
         node, node_ids = self._planned[names[0]], tuple(sorted(self.ids[name] for name in names))
-        file = self._file(node)
+        file = self.file_of(node)
         step = (
             Step(Action.START, node_ids, file)
             if names[0] in self._existing
@@ -180,7 +181,7 @@ class Roll:
         return Move([step], [*drain, Step(Action.REMOVE, node_ids)])
 
     def _restart(self, name: str, before: Nodes, after: Nodes) -> list[Step]:
-        old, new = self._file(before[name]), self._file(after[name])
+        old, new = self.file_of(before[name]), self.file_of(after[name])
         restart = Step(
             Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
         )

@@ -1,7 +1,7 @@
 """The answers of `fencepost advise` about a change: --planned, and the files of a migration in progress."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -94,6 +94,7 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
             {"step": failure.step, "harm": str(failure.harm), "crashed": failure.crashed, "message": failure.message}
             for failure in rehearsal.failures
         ],
+        "differences": asdict(change.differences),
         "node_ids": change.roll.ids,
         "obstacles": change.contradictions,
         "doubts": rehearsal.gaps,
@@ -110,7 +111,7 @@ def _headline(rehearsal: Rehearsal) -> str:
     if failure := rehearsal.decisive:
         return f"NOT SAFE: at step {failure.step} the cluster {_harm_words(rehearsal.change, failure)}."
     if rehearsal.verdict == INVALID:
-        return "NOT SAFE: the planned files do not fit together."
+        return "NOT SAFE: the planned files do not fit together, or do not fit today's cluster."
     if rehearsal.verdict == UNKNOWN:
         return "UNKNOWN: the change was not fully rehearsed."
     if rehearsal.failures:

@@ -115,6 +115,7 @@ class Description:
     resources: the Kubernetes resources from which it was read.
     irrelevant: the origins of the resources that a reader knows to change nothing more.
     read_files: the files that were read because another one refers to them, resolved.
+    contents: the name of each file of settings that was read, with its text or with each of its YAML documents.
     """
 
     nodes: list[Node] = field(default_factory=list)
@@ -142,6 +143,7 @@ class Description:
     resources: list[Any] = field(default_factory=list, repr=False)
     irrelevant: set[str] = field(default_factory=set)
     read_files: set[Path] = field(default_factory=set)
+    contents: list[tuple[str, Any]] = field(default_factory=list, repr=False, compare=False)
 
     @property
     def ephemeral(self) -> list[Fact]:

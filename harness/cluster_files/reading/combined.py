@@ -106,6 +106,7 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
         raise PropertyError("--chart-version: use it with --cluster-file and the values of Bitnami's chart")
     description = _declared(by_form, chart)
     _add_formatted_ids(all_files, description)
+    description.contents = _contents(by_path, description.read_files)
     description.stores = [store for own in stores.values() for store in own]
     _account_for_rest(by_path, [*folders.values(), Folder(Path(), [], files)], description)
     for file in by_form[Form.ZOOKEEPER]:
@@ -125,6 +126,20 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     if description.platform is Platform.HOSTS:
         note_host_storage(description)
     return description
+
+
+def _contents(taken: dict[Path, File], others: set[Path]) -> list[tuple[str, Any]]:
+    """Return the contents of the given files, and of those that they refer to. Properties are in the nodes instead."""
+    contents: list[tuple[str, Any]] = [
+        (file.path.name, content)
+        for file in taken.values()
+        if file.form not in (Form.DESCRIBED, Form.SERVER)
+        for content in file.documents or [file.text]
+    ]
+    for path in sorted(others - taken.keys()):
+        if path.is_file():
+            contents.append((path.name, path.read_text(errors="replace")))
+    return contents
 
 
 def _add_formatted_ids(files: Sequence[File], description: Description) -> None:

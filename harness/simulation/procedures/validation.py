@@ -46,7 +46,7 @@ def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, 
     nodes = first_settings(spec.procedure, spec.mode, spec.shape, config_of(spec).kafka.quorum_dynamic)
     for node_id, changes in spec.procedure.nodes.items():
         _check_known([node_id], nodes, f"{where}: nodes")
-        _check_settings(spec, nodes[node_id], changes, f"{where}: node {node_id}")
+        check_settings(spec, nodes[node_id], changes, f"{where}: node {node_id}")
     yield from nodes.items()
     present = dict(nodes)
     for number, step in enumerate(spec.procedure.steps, 1):
@@ -64,7 +64,7 @@ def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, 
         _check_known([*node_ids, *step.initial_voters], nodes if step.action in OF_FORMER_NODES else present, at_step)
         for node_id in (node_id for node_id in node_ids if node_id in present):
             nodes[node_id] = present[node_id] = present[node_id].changed(step.settings)
-            _check_settings(spec, nodes[node_id], step.settings, f"{at_step}: node {node_id}")
+            check_settings(spec, nodes[node_id], step.settings, f"{at_step}: node {node_id}")
             yield node_id, nodes[node_id]
             if step.action in REMOVALS and step.nodes in (
                 node_ids,
@@ -142,7 +142,8 @@ def _check_mode(step: Step, mode: Mode, where: str) -> None:
         raise InputError(f'{where}: {step.words} needs the "mode" {" or ".join(modes)}, and this run has {mode}')
 
 
-def _check_settings(spec: RunSpec, settings: NodeSettings, changes: Changes, where: str) -> None:
+def check_settings(spec: RunSpec, settings: NodeSettings, changes: Changes, where: str) -> None:
+    """Raise InputError if a node's file cannot be simulated after these changes."""
     for name in changes:
         if is_of_zookeeper(name) != settings.is_zookeeper:
             raise InputError(f"{where}: {name} is no setting of this kind of node; take it out")

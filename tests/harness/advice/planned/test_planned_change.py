@@ -6,6 +6,10 @@ from pathlib import Path
 import pytest
 from cluster_forms import STATEFUL_SET
 
+from fencepost.harness.cli.commands.planned_advice import read_change
+from fencepost.harness.cli.configuration_files import describe_cluster
+from fencepost.harness.cli.given import SimulationOptions
+
 SHARED = "log.dirs=/var/lib/kafka\noffsets.topic.replication.factor=1\n"
 ENSEMBLE = "zookeeper.connect=z1:2181,z2:2181,z3:2181/kafka\n"
 ENABLED = "zookeeper.metadata.migration.enable=true\n"
@@ -174,3 +178,71 @@ def test_another_volume_claim_does_not_pass(command):
     code, answer = rehearsed(command, [STATEFUL_SET], [STATEFUL_SET.replace("name: data", "name: fresh")])
     assert code == 2
     assert any("the change of a volume is not simulated" in doubt for doubt in answer["doubts"])
+
+
+def strimzi(pool: str = "", **kafka: str) -> list[str]:
+    spec = "".join(f"    {name}: {value}\n" for name, value in ({"version": "3.9.1"} | kafka).items())
+    head = "apiVersion: kafka.strimzi.io/v1beta2\nkind: {}\nmetadata: {{name: shop}}\nspec:\n"
+    nodes = f"  replicas: 1\n  roles: [broker, controller]\n  storage: {{type: persistent-claim}}\n{pool}"
+    config = "    config: {offsets.topic.replication.factor: 1}\n" if "config" not in kafka else ""
+    return [f"{head.format('KafkaNodePool')}{nodes}---\n{head.format('Kafka')}  kafka:\n{spec}{config}"]
+
+
+THREADS = "{offsets.topic.replication.factor: 1, num.io.threads: 16}"
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "untested"),
+    [
+        (SMALL, [SMALL[0] + "message.max.bytes=100\n", SMALL[1]], "message.max.bytes"),
+        (SMALL, [SMALL[0] + "offsets.retention.minutes=1\n", SMALL[1]], "offsets.retention.minutes"),
+        (strimzi(), strimzi("  jvmOptions: {-Xmx: 2g}\n", config=THREADS), "kafkanodepool.shop.spec.jvmOptions.-Xmx"),
+        (compose("a", "a"), [compose("a", "a")[0].replace('"image"', '"user": "7", "image"', 1)], "services.c1.user"),
+    ],
+    ids=["not modelled", "modelled but not met", "beside a harmless setting", "not read"],
+)
+def test_an_untested_difference_is_named_and_prevents_a_pass(today, planned, untested):
+    change = change_of(today, planned)
+    assert change.differences.untested == [untested]
+    assert any(untested in doubt for doubt in change.doubts)
+
+
+def change_of(today: list[str], planned: list[str], **options):
+    given = SimulationOptions(cluster_file=(Path(folder("today", today)),), **options)
+    return read_change(1, given, describe_cluster(given), [Path(folder("planned", planned))], ())
+
+
+def test_a_harmless_setting_and_a_new_node_leave_no_doubt():
+    change = change_of(strimzi(), strimzi(config=THREADS))
+    assert (change.differences.harmless, change.doubts) == (["num.io.threads"], [])
+    assert change_of(compose("a", "a"), compose("a", "a", "a")).doubts == []
+
+
+def test_a_shorter_retention_does_not_pass_even_if_the_user_accepts_untested_settings(command):
+    code, answer = rehearsed(command, SMALL, [SMALL[0] + "log.retention.ms=168\n", SMALL[1]], "--assume=all-input-read")
+    assert (code, "falls from 7 days to 168 ms" in answer["doubts"][0]) == (2, True), answer
+
+
+@pytest.mark.parametrize(("release", "is_refused"), [("3.2", True), ("3.9", False)])
+def test_the_planned_minimum_is_checked_against_todays_replicas(release, is_refused):
+    today = [on_zookeeper(node) for node in (1, 2, 3)]
+    planned = [file + "default.replication.factor=3\nmin.insync.replicas=2\n" for file in today]
+    found = change_of(today, planned, kafka_version=release).contradictions
+    assert any("no consumer group can work" in text for text in found) == is_refused
+
+
+def test_a_roll_that_strimzi_does_otherwise_is_unknown(command):
+    code, answer = rehearsed(command, strimzi(), [strimzi()[0].replace("replicas: 1", "replicas: 3")])
+    assert (code, answer["steps"], "Strimzi has its own steps" in answer["doubts"][0]) == (2, [], True)
+
+
+def test_a_switch_to_kraft_in_place_is_explained_without_steps(command):
+    combined = kraft(1, 1).replace("=controller\nlisteners=", "=broker,controller\nlisteners=PLAINTEXT://:9092,")
+    code, answer = rehearsed(command, [on_zookeeper(1)], [combined])
+    assert (code, answer["steps"], "left behind in ZooKeeper" in answer["obstacles"][-1]) == (1, [], True)
+
+
+@SOAK
+def test_the_removal_of_the_only_copy_of_some_offsets_fails(command):
+    today = [kraft(node, 101).replace("offsets", "default.replication.factor=3\noffsets") for node in (101, 1, 2, 3, 4)]
+    assert rehearsed(command, today, today[:-1])[0] == 1

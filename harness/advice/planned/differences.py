@@ -1,0 +1,141 @@
+"""Accounts for each difference between today's files and the planned ones.
+
+A difference is rehearsed, known to be harmless, or not tested. Only the first two are listed here, so anything else
+counts as not tested.
+"""
+
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, field
+
+from fencepost.harness.advice.planned.nodes import Nodes
+from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS
+from fencepost.harness.advice.planned.statements import Statement, statements_of
+from fencepost.harness.cluster_files.described.description import Description, Platform
+from fencepost.model.configuration.known import DYNAMIC_QUORUM
+from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, MEMBERSHIP, MIGRATION
+
+#: The simulated settings whose effect the rehearsal's clients and crashes meet, or that `planned.checks` checks.
+_REHEARSED = re.compile(
+    r"(controller|broker|replica|zookeeper|leader\.imbalance|controlled\.shutdown|log\.flush|metadata\.(log\.)?max)\..*"
+    r"|(transaction\.state\.log|offsets\.topic)\.(replication\.factor|min\.isr)|default\.replication\.factor"
+    r"|min\.insync\.replicas|num\.partitions|unclean\.leader\..*|auto\.leader\.rebalance\.enable|request\.timeout\.ms"
+    r"|initial\.broker\.registration\.timeout\.ms|group\.initial\.rebalance\.delay\.ms|tickTime|(init|sync)Limit|snapCount"
+)
+#: These change only speed, or what is reported.
+_HARMLESS = re.compile(
+    r"num\.(io|network)\.threads|num\.recovery\.threads\.per\.data\.dir|num\.replica\.fetchers|background\.threads"
+    r"|(replica\.)?socket\.(send|receive)\.buffer\.bytes|queued\.max\.requests|log\.cleaner\.threads"
+    r"|metrics\.(num\.samples|recording\.level|sample\.window\.ms)|log4j\..*|group\.initial\.rebalance\.delay\.ms"
+    r"|.*\.purgatory\.purge\.interval\.requests|autopurge\..*"
+)
+#: What Kubernetes writes into a resource, and the levels of logging.
+_HARMLESS_PLACES = re.compile(
+    r"[^.]+\..+?\.(status\..*|metadata\.(resourceVersion|generation|uid|creationTimestamp|managedFields\..*"
+    r"|annotations\.kubectl\.kubernetes\.io/last-applied-configuration.*)|spec\.(\w+\.)?logging\.loggers\..*)"
+    r"|.*KAFKA_(TOOLS_)?LOG4J_(ROOT_LOGLEVEL|LOGLEVEL|LOGGERS)"
+)
+#: A migration adds the controllers' listener to these.
+_OF_QUORUM_LISTENER = ("controller.listener.names", "listener.security.protocol.map")
+_COUNTS = ("replicas", "replicaCount", "brokers", "servers")
+
+
+@dataclass(slots=True)
+class Differences:
+    """The names of what differs, by how it is accounted for."""
+
+    rehearsed: list[str] = field(default_factory=list)
+    harmless: list[str] = field(default_factory=list)
+    untested: list[str] = field(default_factory=list)
+
+
+def differences_of(
+    today: Description,
+    planned: Description,
+    nodes: tuple[Nodes, Nodes],
+    fixed: Collection[str],
+    derived: Collection[Statement] = (),
+) -> Differences:
+    """Sort all differences.
+
+    nodes: today's and the planned ones.
+    fixed: the settings that the simulation does not take from the files.
+    derived: the statements from which other steps were derived.
+    """
+    found = Differences()
+    for name, is_simulated in sorted(_changed_settings(*nodes).items()):
+        is_met = name in MEMBERSHIP or (is_simulated and _REHEARSED.fullmatch(name) and name not in fixed)
+        if is_met or name in FOLDER_SETTINGS:
+            found.rehearsed.append(name)
+        else:
+            (found.harmless if _HARMLESS.fullmatch(name) else found.untested).append(name)
+    found.untested += _of_deployment(today, planned)
+    read = {name for name, _ in _read_settings(today) ^ _read_settings(planned)}
+    read.update(found.rehearsed, found.harmless, found.untested)
+    for statement in sorted(statements_of(today) ^ statements_of(planned)):
+        if _HARMLESS_PLACES.fullmatch(statement.words):
+            found.harmless.append(statement.words)
+        elif not (statement in derived or statement.sets(read) or _adds_nodes(statement, today, planned, nodes)):
+            found.untested.append(statement.words)
+    return Differences(*(list(dict.fromkeys(names)) for names in (found.rehearsed, found.harmless, found.untested)))
+
+
+def _changed_settings(old: Nodes, new: Nodes) -> dict[str, bool]:
+    """Return each setting that changes on a node, or that a new node has like no other -> whether it is simulated."""
+    changed: dict[str, bool] = {}
+    for name, after in new.items():
+        before = old.get(name) or next((node for node in old.values() if node.role is after.role), None)
+        if before is None:
+            continue
+        skipped = _OF_QUORUM_LISTENER if before.settings.get(MIGRATION) != after.settings.get(MIGRATION) else ()
+        others = {setting for setting, _ in before.others.items() ^ after.others.items()}.difference(skipped)
+        if name not in old:  # Each node has its own addresses and its own rack.
+            others -= {"listeners", "advertised.listeners", "broker.rack"}
+        changed |= dict.fromkeys(others, False)
+        changed |= dict.fromkeys((setting for setting, _ in before.settings.items() ^ after.settings.items()), True)
+        changed |= {key: True for key in (*before.lists, *after.lists) if before.lists.get(key) != after.lists.get(key)}
+    return changed
+
+
+def _read_settings(description: Description) -> set[tuple[str, str]]:
+    """Return the settings that the readers have taken from the files."""
+    files = [*(own for _, own in description.nodes), *(group.properties for group in description.groups)]
+    settings = {(item.name, item.value) for own in (*files, description.zookeeper_properties) for item in own}
+    settings |= {(CLUSTER_ID, node.cluster_id.value) for node in description.identities if node.cluster_id}
+    return settings | {("servers", value) for name, value in settings if name.startswith("server.")}
+
+
+def _adds_nodes(statement: Statement, today: Description, planned: Description, nodes: tuple[Nodes, Nodes]) -> bool:
+    """Return whether the statement only adds or removes nodes."""
+    old, new = nodes
+    if old.keys() == new.keys():
+        return False
+    sites = {site.name for site in today.sites} ^ {site.name for site in planned.sites}
+    if today.platform is Platform.COMPOSE:
+        section, name, *_ = (*statement.path, "")
+        volumes = (files.volume_sources.get(site, ()) for files in (today, planned) for site in sites)
+        return name in sites if section == "services" else section == "volumes" and any(name in own for own in volumes)
+    if statement.path[0] == "kafkanodepool" and statement.path[1] in sites:
+        return True
+    return statement.path[-1] in _COUNTS and statement.path[0] != "kafkatopic"
+
+
+def _of_deployment(today: Description, planned: Description) -> Iterator[str]:
+    if any(sources - planned.volume_sources.get(name, sources) for name, sources in today.volume_sources.items()):
+        yield "a volume"
+    old_names, new_names = ({site.name for site in files.sites} for files in (today, planned))
+    if old_names - new_names and new_names - old_names:
+        yield f"the name of {min(old_names - new_names)}"
+    before, after = (
+        {pair for node in files.identities for pair in node.voter_addresses.items()} for files in (today, planned)
+    )
+    if any(voter in dict(before) for voter, _ in after - before):
+        yield "a voter's address"
+    old, new = (
+        {node.bootstrap_servers.value for node in files.identities if node.bootstrap_servers}
+        for files in (today, planned)
+    )
+    if not set(",".join(old).split(",")) <= {"", *",".join(new).split(",")}:
+        yield BOOTSTRAP_SERVERS
+    if DYNAMIC_QUORUM in dict(_read_settings(today) ^ _read_settings(planned)):
+        yield "the kind of quorum"
