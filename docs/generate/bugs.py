@@ -18,9 +18,10 @@ _HEADINGS = {"any": "Any mode", "kraft": "KRaft mode", "zk": "ZooKeeper mode", "
 
 
 _FLAWS = """\
-These are all known ways in which the repaired model is safer than Kafka 3.9 to 4.4 and its ZooKeeper, and the few flaws
-that it keeps. [`--as-released`](releases.md#as-released-or-repaired) switches on those of one release, except for the
-ones marked "not simulated". Without a known fix, a flaw is assumed for the releases that its evidence does not name.
+This is a selection of the flaws of Kafka 3.9 to 4.4 and its ZooKeeper. The repaired model has only those marked "in
+both models". [`--as-released`](releases.md#as-released-or-repaired) switches on those of one release, except for the
+ones marked "not simulated".
+If its first release or its fix is unknown, a flaw is assumed for the releases that its evidence does not name.
 The readings of source code are model-labelled, and most workarounds follow from the cause and were not tried.
 [Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the steps on real servers."""
 _COLUMNS = ("Flaw", "Harm", "Releases", "Evidence", "Workaround")
@@ -33,7 +34,7 @@ def render() -> str:
     }
     flaws, others = [], []
     for mode, heading in _HEADINGS.items():
-        bugs = [bug for bug in all_entries().values() if bug.mode == mode]
+        bugs = [bug for bug in all_entries().values() if bug.mode == mode and bug.is_flaw]
         flaws += [f"### {heading}: flaws", table(_COLUMNS, [_row(bug) for bug in bugs if bug in current])]
         lines = [f"- {_name(bug)}: {bug.summary} ({bug.releases.range_words()})." for bug in bugs if bug not in current]
         others += [f"### {heading}", "\n".join(lines)]

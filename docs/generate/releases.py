@@ -2,6 +2,7 @@
 
 from docs.generate.markdown import page, table
 from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import definitions
 from fencepost.model.configuration.releases import TABLE, Release
@@ -10,7 +11,7 @@ _CHOICE = """\
 `--kafka-version` chooses the release that the simulated cluster behaves as, and the result names it. It is an option of
 `run`, `campaign`, `soak`, `bugs hunt`, `compare`, `advise`, `exec`, `cluster` and `client`, a key of `fencepost.toml`,
 and the argument `kafka_version` of the markers and of `LiveCluster`. 4.3 means 4.3.0; a patch number decides only which
-flaws the release has.
+flaws and fixes the release has.
 
 ```sh
 fencepost exec --kafka-version 4.4 -- python app.py
@@ -27,6 +28,12 @@ A release decides the defaults and features above, the [versions of requests](re
 and groups are valid. Share groups work from 4.1 on,
 where a real cluster has them only as a preview. Streams groups are not modelled.
 `make conformance` compares the table with the jars of each release."""
+_BEHAVIOURS = """\
+## Changes of behaviour
+
+These come from a model-labelled comparison of the controller's partition changes, broker registration and Raft
+elections from 3.9.0 to 4.4.0. Every run follows the simulated ones, as released or repaired. Changes that fix a flaw
+are in the [table of flaws](bugs.md#flaws-of-current-releases)."""
 _MODELS = """\
 ## As released or repaired
 
@@ -61,7 +68,15 @@ def render() -> str:
     """Return the page of the table of releases."""
     columns = [_column(release) for release in TABLE.values()]
     rows = [(what, *(column[what] for column in columns)) for what in columns[0]]
-    return page("Releases of Kafka", _CHOICE, table(("", *TABLE), rows), _LIMITS, _MODELS)
+    behaviours = [bug for bug in all_entries().values() if bug.is_behaviour or not bug.is_flaw]
+    changes = table(
+        ("Change", "Release", "Before it", "Simulated"),
+        [
+            (f"`{bug.bug_id}`", bug.releases.fixed[-1], bug.what_went_wrong, _yes(bug.is_behaviour))
+            for bug in sorted(behaviours, key=lambda bug: bug.releases.fixed)
+        ],
+    )
+    return page("Releases of Kafka", _CHOICE, table(("", *TABLE), rows), _LIMITS, _BEHAVIOURS, changes, _MODELS)
 
 
 def _column(release: Release) -> dict[str, str]:

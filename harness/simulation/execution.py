@@ -15,6 +15,7 @@ from functools import partial
 from typing import Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.generated_cluster import given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
@@ -87,7 +88,7 @@ def make_cluster(
     refusals: if set, it counts the refusals of the fencing checks.
     acts: if set, it counts how often each patch of a bug acts.
     """
-    composer = composer_with(spec.bugs, spec.mode, spec.flaws or ()).counting(refusals, acts)
+    composer = composer_with(spec.bugs, spec.mode, spec.flaws or (), exact_release(spec)).counting(refusals, acts)
     composer = composer.with_changes(changes_in(spec.plugins), {})
     world = latencies(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)

@@ -99,7 +99,7 @@ class RunSpec:
     draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
     flaws: the ids of the release's flaws that are switched on (`--as-released`), or None for the repaired model.
     doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
-    kafka_patch: the third number of the release. It decides only which flaws that has.
+    kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
     plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
     """
 

@@ -9,7 +9,15 @@ Numbers = tuple[int, ...]
 
 #: A release of Kafka -> the ZooKeeper that it and the following ones ship (gradle/dependencies.gradle). Only the
 #: steps that matter to a known bug are listed.
-_SHIPPED_ZOOKEEPER = {"0.0": "3.4.10", "2.0": "3.4.13", "3.0": "3.6.3", "3.6": "3.8.2", "3.8": "3.8.4"}
+_SHIPPED_ZOOKEEPER = {
+    "0.0": "3.4.10",
+    "2.0": "3.4.13",
+    "2.4": "3.5.6",
+    "2.7.1": "3.5.9",
+    "3.0": "3.6.3",
+    "3.6": "3.8.2",
+    "3.8": "3.8.4",
+}
 
 
 class Evidence(StrEnum):
@@ -110,10 +118,16 @@ class Affected:
         return not any(release >= fix and (fix == fixes[-1] or release[: len(fix) - 1] == fix[:-1]) for fix in fixes)
 
     def is_assumed(self, kafka: str) -> bool:
-        """Return whether no fix is known, and the release lies outside those that were tried or read."""
+        """Return whether the release lies outside those that were tried or read, and an end of the range is unknown.
+
+        A fix in a patch release shows that its branch had the bug.
+        """
         checked, release = list(map(numbers_of, self.seen + self.read)), self._own(kafka)
+        if self.fixed:
+            patched = [fix for fix in map(numbers_of, self.fixed) if fix[-1]]
+            return not self.first and not any(other[:2] <= release[:2] for other in checked + patched)
         has_earlier = self.is_reported or any(other[:2] <= release[:2] for other in checked)
-        return not self.fixed and not (has_earlier and any(release[: len(other)] <= other for other in checked))
+        return not (has_earlier and any(release[: len(other)] <= other for other in checked))
 
     def is_confirmed(self, kafka: str) -> bool:
         """Return whether its developers know the bug in this release, or real servers of its branch have shown it."""
@@ -145,6 +159,7 @@ class Affected:
         sentences = [f"{releases[0].upper()}{releases[1:]}."]
         if self.was_released:
             assumed = "" if self.fixed else "; assumed for the other releases"
+            assumed += "; the first release is unknown" if self.fixed and not self.first else ""
             sentences.append(f"Evidence: {self.evidence_words()}{assumed}.")
         return " ".join([*sentences, self.note]).strip()
 

@@ -1,4 +1,4 @@
-"""The catalogue of all known bugs, and the settings and patches that switch them on."""
+"""The catalogue: the one table of known bugs and differences between releases, and what switches them on."""
 
 from collections.abc import Mapping, Sequence
 from functools import cache
@@ -9,6 +9,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.kernel.composition import Composer
 
 #: The modules beside this one that export `BUGS`.
@@ -34,6 +35,8 @@ AREAS = (
     "transactional_log",
     "transactions",
     "consumer_groups",
+    "behaviours",
+    "listed_fixes",
 )
 
 
@@ -96,10 +99,20 @@ def _config_with(needed: Mapping[str, tuple[tuple[str, str], ...]], given: Mappi
     return config
 
 
-def composer_with(bug_ids: Sequence[str], mode: Mode, flaws: Sequence[str] = ()) -> Composer:
-    """Return the composer that switches these bugs on.
+@cache
+def behaviour_patches(release: str) -> tuple[type, ...]:
+    """Return the patches that make the model behave like a release such as "4.0.2", apart from its flaws."""
+    behaviours = [bug for bug in all_entries().values() if bug.is_behaviour and bug.releases.includes(release)]
+    return tuple(patch for bug in behaviours for patch in bug.patches)
+
+
+def composer_with(
+    bug_ids: Sequence[str], mode: Mode, flaws: Sequence[str] = (), release: str | None = None
+) -> Composer:
+    """Return the composer for the behaviour of a release, with these bugs switched on.
 
     flaws: the ids of a release's flaws. They need no mode and no setting.
+    release: such as "4.0.2"; by default that of the mode.
     Raises InputError if a bug is unknown, or two bugs contradict each other.
     """
     patches = [patch for bug_id in dict.fromkeys(bug_ids) for patch in find_bug(bug_id, mode).patches]
@@ -107,6 +120,7 @@ def composer_with(bug_ids: Sequence[str], mode: Mode, flaws: Sequence[str] = ())
         if flaw not in all_entries():
             raise InputError(f"flaws: this version of Fencepost does not know {flaw!r:.60}; upgrade, or take it out")
         patches += all_entries()[flaw].patches
+    patches += behaviour_patches(release or RELEASE_OF_MODE[mode])
     try:
         composer = Composer(patches)
         for base in {base: None for patch in patches for base in patch.__mro__[1:] if base is not object}:

@@ -198,7 +198,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_CONVERGES,),
         (LateTopicsReplaceAssignment,),
         consumer_properties=_NEW,
-        releases=Affected(fixed=("4.0.0",), product=Product.CLIENT),
+        releases=Affected(fixed=("3.8.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-16215",
@@ -208,7 +208,7 @@ BUGS: tuple[KnownBug, ...] = (
         (_CONVERGES,),
         (HeartbeatStuckAfterError,),
         consumer_properties=_NEW,
-        releases=Affected(fixed=("4.0.0",), product=Product.CLIENT),
+        releases=Affected(fixed=("3.8.0",), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-17306",
@@ -269,7 +269,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoRecordAfterRevocation",),
         (RevokesBetweenPolls,),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", fixed=("4.3.1",), product=Product.CLIENT),
+        releases=Affected(first="4.0", fixed=("4.2.1", "4.3.0"), product=Product.CLIENT),
     ),
     KnownBug(
         "STATIC-SELF-FENCE",
@@ -378,7 +378,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("CleanHandOver",),
         (FetchesWhileRevoking,),
         consumer_properties=(_AUTO_COMMIT, (_STRATEGY, "org.apache.kafka.clients.consumer.RangeAssignor")),
-        releases=Affected(fixed=("3.3.0",), product=Product.CLIENT),
+        releases=Affected(fixed=("3.2.3", "3.3.0"), product=Product.CLIENT),
     ),
     KnownBug(
         "KAFKA-12983",
@@ -389,6 +389,6 @@ BUGS: tuple[KnownBug, ...] = (
         ("AtMostOnceOwner", _DOUBLE),
         (KeepsPartitionsAfterReset, AssignorTrustsClaims),
         consumer_properties=((_STRATEGY, "org.apache.kafka.clients.consumer.CooperativeStickyAssignor"),),
-        releases=Affected(first="2.4", fixed=("3.0.0",), product=Product.CLIENT),
+        releases=Affected(first="2.4", fixed=("2.7.2", "2.8.1", "3.0.0"), product=Product.CLIENT),
     ),
 )

@@ -155,7 +155,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFencedBrokerInIsr", "UncleanReplicaExcluded", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (KeepsNewIncarnationInIsr,),
         also=("StrongIsr",),
-        releases=Affected(first="2.8", fixed=("4.0.0",), note="The fix needs metadata.version 4.0-IV0."),
+        releases=Affected(first="2.8", fixed=("4.0.0",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker can stay in the ISR after a power loss, and be elected",
     ),
@@ -234,7 +234,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 9b3db6d50a9",
         ("NoSpuriousFencing",),
         (CountsHandledHeartbeatsOnly,),
-        releases=Affected(fixed=("3.5.1", "3.6.0")),
+        releases=Affected(fixed=("3.5.0",)),
     ),
     KnownBug(
         "REASSIGNMENT-CHANGED",

@@ -207,7 +207,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit 7ca299b8c0f",
         ("GroupStateMatchesLog",),
         (StoresOldStaticMember,),
-        releases=Affected(first="2.3", fixed=("2.7.0",)),
+        releases=Affected(first="2.3", fixed=("2.6.1", "2.7.0")),
     ),
     KnownBug(
         "GROUP-KEPT-CACHE",

@@ -154,7 +154,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("SnapshotEquivalence",),
         (NamesSnapshotsByTheirLastOffset,),
         ("MetadataMatchesRecords",),
-        releases=Affected(fixed=("3.4.0",)),
+        releases=Affected(note="It was introduced and fixed between 3.3.2 and 3.4.0."),
     ),
     KnownBug(
         "KAFKA-14238",

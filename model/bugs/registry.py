@@ -10,7 +10,7 @@ from fencepost.model.bugs.affected import NO_RELEASE, Affected, Condition
 
 @dataclass(frozen=True, slots=True)
 class KnownBug:
-    """A bug that Kafka had, or the removal of a check that Kafka's design requires.
+    """A bug that Kafka had, the removal of a check that Kafka's design requires, or an older behaviour.
 
     bug_id: no spaces; the id of the JIRA ticket or KIP if there is one.
     mode: "kraft", "zk", "migration" or "any".
@@ -27,6 +27,7 @@ class KnownBug:
     releases: those that have it, with the evidence. `on_zookeeper` has those of ZooKeeper mode, if they differ.
     condition: what a cluster must have for it to do harm.
     harm, workaround: a clause each, for operators.
+    is_flaw: False for a behaviour of older releases that does no harm.
     """
 
     bug_id: str
@@ -46,11 +47,17 @@ class KnownBug:
     condition: Condition = Condition.NONE
     harm: str = ""
     workaround: str = ""
+    is_flaw: bool = True
 
     @property
     def summary(self) -> str:
         """The first sentence of `what_went_wrong`, without its full stop."""
         return self.what_went_wrong.partition(". ")[0].removesuffix(".")
+
+    @property
+    def is_behaviour(self) -> bool:
+        """Whether every run of its releases has its patches, repaired or not. No rule forbids what they do."""
+        return self.releases.is_always_on and bool(self.patches) and not self.rules
 
     @property
     def harm_words(self) -> str:

@@ -337,7 +337,7 @@ BUGS: tuple[KnownBug, ...] = (
         "commit bd32d98bd7c",
         ("LogMatching",),
         (RaisesHighWatermarkBeforeTruncating,),
-        releases=Affected(first="2.7", fixed=("3.4.1", "3.5.0")),
+        releases=Affected(first="2.8", fixed=("3.4.1", "3.5.0")),
         condition=Condition.REPLICAS,
     ),
     KnownBug(

@@ -126,7 +126,7 @@ BUGS = (
         "apache/kafka pull request 16237",
         ("CommittedOffsetInSomeTier",),
         (StartsAfterLastListed,),
-        releases=Affected(first="3.6", fixed=("3.9.0",)),
+        releases=Affected(first="3.6", fixed=("3.8.0",)),
     ),
     _bug(
         "KAFKA-17062",
@@ -135,7 +135,7 @@ BUGS = (
         "apache/kafka pull request 16959",
         ("OnlyExpiredPrefixDeleted",),
         (CountsUnfinishedCopies, KeepsFailedCopies),
-        releases=Affected(first="3.6", fixed=("3.9.0",)),
+        releases=Affected(first="3.6", fixed=("3.8.1", "3.9.0")),
     ),
     _bug(
         "KAFKA-17801",

@@ -68,14 +68,16 @@ BUGS: tuple[KnownBug, ...] = (
         "ZOOKEEPER-3911",
         "zk",
         "A ZooKeeper learner acknowledges NEWLEADER before it has synced its DIFF. The ensemble treats these "
-        "transactions as committed, and loses them if leader and learner both die.",
+        "transactions as committed, and loses them if that learner loses power and then wins an election.",
         "ZooKeeper commits b978dfb94, 315abde35 (ZOOKEEPER-4785)",
         ("ZkCommittedTxnDurable", "ZkLogMatching"),
         (AcknowledgesBeforePersisting,),
         also=("DurableBeforePromised", "ZkTotalOrder"),
-        releases=Affected(first="3.8", fixed=("3.8.5", "3.9.2"), product=Product.ZOOKEEPER, seen=("3.8.4",)),
+        releases=Affected(
+            fixed=("3.8.5", "3.9.2"), product=Product.ZOOKEEPER, seen=("3.8.4",), read=("3.5.9", "3.6.4")
+        ),
         condition=Condition.ENSEMBLE,
-        harm="ZooKeeper loses committed writes if its leader fails during a synchronisation",
+        harm="ZooKeeper loses committed writes if a server loses power just after it has synchronised",
     ),
     KnownBug(
         "ZOOKEEPER-2355",

@@ -72,10 +72,15 @@ class ClusterControl(Component):
         self.heartbeats = HeartbeatManager(self._session_us)
 
     def activate(self, now_us: int) -> None:
-        """Reset the heartbeat state: the session of every registered broker starts now."""
+        """Reset the heartbeat state: the brokers' sessions start now."""
         self.heartbeats = HeartbeatManager(self._session_us)
         for broker_id in sorted(self._image.brokers):
-            self.heartbeats.renew_session(broker_id, self._image.brokers[broker_id].broker_epoch, now_us)
+            if self.gets_session_at_activation(registration := self._image.brokers[broker_id]):
+                self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
+
+    def gets_session_at_activation(self, registration: BrokerRegistration) -> bool:
+        """Return whether the broker is unfenced. A fenced one's session would only delay its restart (KAFKA-19130)."""
+        return not registration.fenced
 
     # --- registration ---------------------------------------------------------------------------------------------
 

@@ -1,6 +1,6 @@
 """The active controller's record of broker heartbeats (BrokerHeartbeatManager, BrokerHeartbeatTracker of 4.0).
 
-This state is only in memory. A newly active controller starts a fresh session for every registered broker. It learns
+This state is only in memory. A newly active controller starts a fresh session for every unfenced broker. It learns
 metadata offsets and controlled shutdowns from the next heartbeats. A session belongs to a (broker id, broker epoch),
 whether the broker is fenced or not. Times are monotonic.
 """

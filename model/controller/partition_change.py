@@ -1,6 +1,6 @@
 """Computes a change of one partition's ISR, leader and replicas (PartitionChangeBuilder, KIP-455, KIP-704, KIP-966).
 
-Set the targets, then call `build`. The steps are in Kafka's order: complete a reassignment whose replicas are all in
+Set the targets, then call `build`. The steps are in Kafka's order: complete a reassignment whose new replicas are in
 the ISR, compute the eligible leader replicas (ELR), elect a leader, and raise the leader epoch if a replica is removed.
 Without ELR the ISR never becomes empty: the last member stays, and the partition has no leader.
 
@@ -96,14 +96,21 @@ class PartitionChangeBuilder:
     # --- reassignment ---------------------------------------------------------------------------------------------
 
     def _complete_reassignment(self) -> None:
-        """Drop the replicas being removed, once all remaining replicas are in the ISR."""
+        """Drop the replicas being removed, once the awaited replicas are in the ISR."""
         if not self.target_adding and not self.target_removing:
             return
         isr = tuple(replica for replica in self.target_isr if replica not in self.target_removing)
         replicas = tuple(replica for replica in self.target_replicas if replica not in self.target_removing)
-        if replicas and contains_all(isr, replicas):
+        if isr and contains_all(isr, self.awaited_replicas(replicas)):
             self.target_isr, self.target_replicas = isr, replicas
             self.target_adding = self.target_removing = ()
+
+    def awaited_replicas(self, replicas: tuple[int, ...]) -> tuple[int, ...]:
+        """Return the target replicas that must be in the ISR before a reassignment ends (KAFKA-19975).
+
+        These are the new ones. If the replication factor falls, they are all, so that the ISR does not shrink with it.
+        """
+        return replicas if len(self.target_adding) < len(self.target_removing) else self.target_adding
 
     # --- election -------------------------------------------------------------------------------------------------
 

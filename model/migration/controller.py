@@ -14,11 +14,10 @@ a broker that restarted while there was no controller counts as in sync, whateve
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
-from fencepost.model.controller.result import ApiError, Evidence, Result
+from fencepost.model.controller.result import ApiError, Result
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import MIGRATION_STATE, BrokerRegistration, MetadataImage
 from fencepost.model.metadata.records import (
@@ -30,23 +29,6 @@ from fencepost.model.metadata.records import (
 )
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse, BrokerRegistrationRequest
-
-
-class FencedMayBeReplaced(ClusterControl):
-    """Lets a new incarnation replace a fenced broker at once, so that a clean restart does not wait for a session.
-
-    This is BrokerHeartbeatManager of 3.9. Kafka 4.0 tracks the sessions of fenced brokers too.
-    """
-
-    def is_duplicate_registration(
-        self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int
-    ) -> bool:
-        """Return whether another incarnation of the broker is unfenced and still has a valid session."""
-        return not existing.fenced and super().is_duplicate_registration(request, existing, now_us)
-
-    def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
-        if not existing.fenced:
-            super()._note_live_predecessor(evidence, existing, now_us)
 
 
 class MigratingController(QuorumController):

@@ -6,10 +6,9 @@ from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
 from fencepost.model.configuration.modelled import OldConsumerConfig, ZooKeeperConfig
-from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.node import Node
-from fencepost.model.migration.controller import FencedMayBeReplaced, MigratingController
+from fencepost.model.migration.controller import MigratingController
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.guarded_admin import GUARDED
 from fencepost.model.migration.hybrid_requests import RolledBackRequests
@@ -20,7 +19,7 @@ from fencepost.model.zk_controller import znodes
 #: The modes of a broker's host.
 ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
 #: The components of a controller, and of a broker that has left the migration.
-MIGRATING: dict[type, type] = {QuorumController: MigratingController, ClusterControl: FencedMayBeReplaced}
+MIGRATING: dict[type, type] = {QuorumController: MigratingController}
 ROLLED_BACK: dict[type, type] = {**GUARDED, ControlRequests: RolledBackRequests}
 
 

@@ -14,9 +14,11 @@ from fencepost.histories.errors import InputError
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TxnValue
 from fencepost.model.bugs.affected import Affected, Evidence, Product
-from fencepost.model.bugs.catalogue import all_bugs, composer_with
+from fencepost.model.bugs.behaviours import WaitsForEveryReplica
+from fencepost.model.bugs.catalogue import all_bugs, all_entries, behaviour_patches, composer_with
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.configuration.releases import TABLE
+from fencepost.model.controller.partition_change import PartitionChangeBuilder
 
 
 @pytest.mark.parametrize(
@@ -27,7 +29,7 @@ from fencepost.model.configuration.releases import TABLE
         ("KAFKA-6119", "zk", "0.11 0.11.0.1", "0.10.2 0.11.0.2 1.0"),
         ("KIP-903", "kraft", "3.4", "3.5"),
         ("KIP-903", "zk", "3.9", ""),
-        ("ZOOKEEPER-3911", "zk", "3.6 3.9.2", "3.5"),
+        ("ZOOKEEPER-3911", "zk", "2.8 3.5 3.9.2", ""),
         ("ZOOKEEPER-3642", "zk", "2.8", "3.0"),
         ("ZK-STRAY-TOPIC", "migration", "3.9", ""),
         ("ZK-STRAY-TOPIC", "kraft", "", "3.9"),
@@ -92,3 +94,26 @@ def test_a_confirmed_flaw_is_named_as_the_release_that_showed_it(bug_id: str) ->
 )
 def test_a_release_with_the_fix_is_valid(bug_id: str, flawed: str, fixed: str) -> None:
     assert [run(reproduction_as(bug_id, release)).verdict for release in (flawed, fixed)] == ["invalid", "valid"]
+
+
+def test_an_unknown_first_release_is_assumed_unless_its_branch_was_patched() -> None:
+    affected = Affected(fixed=("4.0.1", "4.1.0"))
+    assert [affected.is_assumed(release) for release in ("3.9.1", "4.0.0")] == [True, False]
+    assert not replace(affected, first="3.9").is_assumed("3.9.1")
+
+
+@pytest.mark.parametrize(
+    ("release", "behaviours"),
+    [
+        ("3.9.2", ["FENCED-REPLACED", "KAFKA-19975"]),
+        ("4.0.2", ["KAFKA-19130", "KAFKA-19975"]),
+        ("4.2.1", ["KAFKA-19975"]),
+        ("4.3.0", []),
+    ],
+)
+def test_a_release_has_its_behaviours_in_both_models(release: str, behaviours: list[str]) -> None:
+    assert behaviour_patches(release) == tuple(all_entries()[one].patches[0] for one in behaviours)
+    spec = RunSpec(1).with_release(release)
+    for one in (spec, as_released(spec)):
+        builder = Execution(one).cluster.nodes[1].composer(PartitionChangeBuilder)
+        assert issubclass(builder, WaitsForEveryReplica) == ("KAFKA-19975" in behaviours)

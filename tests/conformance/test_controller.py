@@ -16,24 +16,28 @@ from sequences.controller import PREPARATION, SEQUENCES
 from sequences.settings import LONG, few_or_all, jars_or_skip
 from steps.controller import AddAcl, AlterPartition, Heartbeat, Register, Step
 
-from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.catalogue import all_bugs, behaviour_patches
 from fencepost.model.controller.client_control import AclControl
 
 
 @pytest.fixture(scope="module", params=VERSIONS if LONG else VERSIONS[-1:])
-def real(request: pytest.FixtureRequest) -> Iterator[RealController]:
-    jars_or_skip(request.param)
-    with real_controller(request.param) as controller:
+def version(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def real(version: str) -> Iterator[RealController]:
+    jars_or_skip(version)
+    with real_controller(version) as controller:
         yield controller
 
 
 @pytest.mark.conformance
 @few_or_all(25)
 @given(steps=SEQUENCES)
-def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
-    found = difference(
-        real, ModelController(ControllerWorld(PATIENT, all_bugs()["REASSIGNMENT-CHANGED"].patches)), steps
-    )
+def test_the_model_answers_as_kafka_does(real: RealController, version: str, steps: tuple[Step, ...]) -> None:
+    patches = (*all_bugs()["REASSIGNMENT-CHANGED"].patches, *behaviour_patches(version))
+    found = difference(real, ModelController(ControllerWorld(PATIENT, patches)), steps)
     assert found is None, found
 
 

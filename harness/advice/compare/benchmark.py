@@ -10,6 +10,7 @@ from fencepost.histories.event import CLASSES, OBSERVE, Event
 from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
@@ -19,7 +20,6 @@ from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig
 from fencepost.model.configuration.releases import Release
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AdminRequest
 
@@ -182,10 +182,11 @@ def _make_cluster(
     kafka, client, world = assumptions.kafka_config(release), ClientConfig(), assumptions.world()
     brokers = tuple(range(1, 1 + assumptions.BROKERS))
     topics = striped_topics(partitions, assumptions.PARTITIONS_PER_TOPIC, brokers, assumptions.REPLICATION_FACTOR)
+    composer = composer_with((), mode, release=None if release is None else release.name)
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(
-            ClusterSetup(seed, shape, kafka, client, world, Composer(), recorder),
+            ClusterSetup(seed, shape, kafka, client, world, composer, recorder),
             assumptions.zookeeper_config(),
             OldConsumerConfig(),
         )
@@ -194,6 +195,6 @@ def _make_cluster(
         write_zookeeper_topics(on_zookeeper, topics)
         return on_zookeeper
     shape = Shape(controllers=assumptions.VOTERS, brokers=assumptions.BROKERS, clients=0, combined=True)
-    on_quorum = KRaftCluster(ClusterSetup(seed, shape, kafka, client, world, Composer(), recorder))
+    on_quorum = KRaftCluster(ClusterSetup(seed, shape, kafka, client, world, composer, recorder))
     write_kraft_topics(on_quorum, topics)
     return on_quorum

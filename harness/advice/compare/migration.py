@@ -15,12 +15,12 @@ from fencepost.harness.advice.compare import assumptions
 from fencepost.harness.advice.compare.benchmark import SECOND_US, TIMEOUT_US, ListeningRecorder
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
+from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT
 from fencepost.model.procedures.migration_cluster import MigrationCluster
@@ -81,10 +81,9 @@ class Migration:
             ev.ReplicaStopped: self._on_no_leader,
             ev.NodeStopped: self._on_stopped,
         }
+        composer = composer_with((), "migration")
         self.cluster = MigrationCluster(
-            ClusterSetup(
-                setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), Composer(), recorder
-            ),
+            ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), composer, recorder),
             setup.zookeeper,
             OldConsumerConfig(),
             0,

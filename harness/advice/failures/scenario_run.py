@@ -23,7 +23,7 @@ from fencepost.harness.advice.results.outcome import (
     worse_of,
 )
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
-from fencepost.harness.results.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -128,5 +128,4 @@ class _Start:
 def _pickled_start(start: _Start) -> bytes:
     run = ScriptedRun(start.spec, start.layout)
     run.start(start.active)
-    with deep_recursion():
-        return pickle.dumps(run, protocol=5)
+    return ClusterPickler.dumps(run)

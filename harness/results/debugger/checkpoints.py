@@ -52,7 +52,7 @@ class Checkpoints:
         if self._taken and events - self._taken[-1].events < self._events_between:
             return
         try:
-            pickled = _pickled(execution)
+            pickled = _WithoutHistory.dumps(execution)
         except (pickle.PicklingError, AttributeError):
             # A pending callback is a local function. Running on from the previous checkpoint gives the same state.
             if self._taken:
@@ -76,7 +76,7 @@ class Checkpoints:
 
 
 @contextmanager
-def deep_recursion() -> Iterator[None]:
+def _deep_recursion() -> Iterator[None]:
     """Raise the recursion limit inside the block, so that a simulated cluster can be pickled."""
     depth = sys.getrecursionlimit()
     sys.setrecursionlimit(max(depth, _DEPTH))
@@ -86,23 +86,28 @@ def deep_recursion() -> Iterator[None]:
         sys.setrecursionlimit(depth)
 
 
-def _pickled(execution: Execution) -> bytes:
-    file = io.BytesIO()
-    with deep_recursion():
-        _Pickler(file, protocol=5).dump(execution)
-    return file.getvalue()
+class ClusterPickler(pickle.Pickler):
+    """Pickles an object that holds a simulated cluster."""
 
-
-class _Pickler(pickle.Pickler):
-    dispatch_table = MappingProxyType(
-        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_no_trace, ())}
-    )
+    @classmethod
+    def dumps(cls, holder: object) -> bytes:
+        """Return the pickle. Raises PicklingError or AttributeError if a pending callback is a local function."""
+        file = io.BytesIO()
+        with _deep_recursion():
+            cls(file, protocol=5).dump(holder)
+        return file.getvalue()
 
     def reducer_override(self, instance: Any) -> Any:
         """Pickle the classes that `Composer` creates for known bugs. They cannot be imported from a module."""
         if isinstance(instance, type) and instance.__module__ == Composer.__module__ and instance is not Composer:
             return _composed, (instance.__name__, instance.__bases__, instance.__doc__)
         return NotImplemented
+
+
+class _WithoutHistory(ClusterPickler):
+    dispatch_table = MappingProxyType(
+        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_no_trace, ())}
+    )
 
 
 def _no_trace() -> None:

@@ -1,6 +1,6 @@
 """Patches that make the model behave like a release of Kafka, where it is safer or follows another release."""
 
-from fencepost.model.bugs.catalogue import all_bugs, all_entries
+from fencepost.model.bugs.catalogue import all_bugs, all_entries, behaviour_patches
 from model_side.release_39 import PATCHES, VERSION
 
 #: These remove the fixes that the model has and no release has.
@@ -16,4 +16,4 @@ AS_KAFKA: tuple[type, ...] = (
 
 def patches_of(version: str) -> tuple[type, ...]:
     """Return the patches that make the model behave like that version."""
-    return (*AS_KAFKA, *PATCHES) if version == VERSION else AS_KAFKA
+    return (*AS_KAFKA, *(PATCHES if version == VERSION else behaviour_patches(version)))

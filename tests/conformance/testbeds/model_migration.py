@@ -7,6 +7,7 @@ from steps.controller import Step
 
 from fencepost.harness.simulation.timing import latencies
 from fencepost.histories.recorder import Recorder
+from fencepost.model.bugs.catalogue import behaviour_patches
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
@@ -37,7 +38,13 @@ class ModelMigrationTestbed(ModelTestbed, MigrationTestbed):
         self._recorder = Recorder()
         cluster = MigrationCluster(
             ClusterSetup(
-                1, SHAPE, config.kafka, config.client, latencies("kafka-defaults"), Composer(patches), self._recorder
+                1,
+                SHAPE,
+                config.kafka,
+                config.client,
+                latencies("kafka-defaults"),
+                Composer((*patches, *behaviour_patches("3.9"))),
+                self._recorder,
             ),
             config.zookeeper,
             config.consumer,

@@ -11,7 +11,7 @@ from wire_exchanges.records import produced
 from wire_messages import batch, record, request_frame, response_data
 from wire_peer import SimulatedPeer
 
-from fencepost.harness.results.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.wire.codec.batches import read_records
 from fencepost.harness.wire.dependency_calls import POINTS
 from fencepost.harness.wire.execution import WireExecution
@@ -201,8 +201,7 @@ def test_a_copy_of_a_run_with_waiting_requests_continues_alike() -> None:
     cluster.connect().send(fetch_frame(0, max_wait=60_000))
     cluster.connect().send(request_frame("produce", 11, **produced(ORDERS, batch())))
     cluster.run_for(1_300)
-    with deep_recursion():
-        copy = pickle.loads(pickle.dumps(cluster.execution))
+    copy = pickle.loads(ClusterPickler.dumps(cluster.execution))
     for execution in (cluster.execution, copy):
         execution.run_until(execution.cluster.now_us + 100_000)
     assert outcomes(cluster, "app-fetch") == ["ok"]

@@ -14,7 +14,7 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.application.deployment.planned_faults import planned_faults
-from fencepost.harness.results.debugger.checkpoints import deep_recursion
+from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.wire.broker.census import Sender
@@ -292,8 +292,7 @@ def test_generated_faults_use_kafkas_errors_and_replay() -> None:
         for broker_id in (1, 2, 3):
             cluster.connect(broker_id).send(request_frame("metadata", 12) + frames)
         cluster.run_for(500_000)
-    with deep_recursion():
-        copy = pickle.loads(pickle.dumps(cluster.execution))
+    copy = pickle.loads(ClusterPickler.dumps(cluster.execution))
     assert_valid(cluster.execution)
     met = {kind for kind in PROTOCOL_KINDS if any(event.error is None for event in cluster.events(kind))}
     assert met == set(PROTOCOL_KINDS) - {"expire-login", "evict-fetch-sessions"}  # these clients have no sessions

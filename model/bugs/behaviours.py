@@ -1,0 +1,113 @@
+"""Differences between releases that a run follows in both models, and those that the model leaves out.
+
+The model has the behaviour of the newest release. An entry's `releases` are those that behave otherwise, and its
+patches restore that. The list comes from the changes of the controller's partition changes, broker registration and
+Raft elections between 3.9.0 and 4.4.0.
+"""
+
+from fencepost.model.bugs.affected import Affected, Condition
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.controller.cluster_control import ClusterControl
+from fencepost.model.controller.partition_change import PartitionChangeBuilder
+from fencepost.model.controller.result import Evidence
+from fencepost.model.metadata.image import BrokerRegistration
+from fencepost.model.protocol.controller import BrokerRegistrationRequest
+
+
+class WaitsForEveryReplica(PartitionChangeBuilder):
+    """A reassignment ends only when all of its target replicas are in the ISR."""
+
+    def awaited_replicas(self, replicas: tuple[int, ...]) -> tuple[int, ...]:
+        return replicas
+
+
+class RenewsFencedSessions(ClusterControl):
+    """A new controller starts a session for fenced brokers too."""
+
+    def gets_session_at_activation(self, registration: BrokerRegistration) -> bool:
+        return True
+
+
+class FencedMayBeReplaced(ClusterControl):
+    """A fenced broker has no session, so a new incarnation replaces it at once."""
+
+    def is_duplicate_registration(
+        self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int
+    ) -> bool:
+        return not existing.fenced and super().is_duplicate_registration(request, existing, now_us)
+
+    def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
+        if not existing.fenced:
+            super()._note_live_predecessor(evidence, existing, now_us)
+
+
+def _left_out(ticket: str, old_behaviour: str, source: str, changed_in: str, first: str = "3.9") -> KnownBug:
+    """Return a difference that is no flaw, and that the model does not follow."""
+    releases = Affected(first=first, fixed=(changed_in,))
+    return KnownBug(ticket, "kraft", old_behaviour, source, (), (), releases=releases, is_flaw=False)
+
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "KAFKA-19975",
+        "kraft",
+        "A reassignment waits for every target replica. Later releases wait only for the replicas that it adds, "
+        "unless it lowers the replication factor.",
+        "PR apache/kafka#21114; PartitionReassignmentReplicas.maybeCompleteReassignment",
+        (),
+        (WaitsForEveryReplica,),
+        releases=Affected(fixed=("4.3.0",), read=("3.9", "4.2"), is_always_on=True),
+        condition=Condition.REPLICAS,
+        harm="a reassignment does not end while a replica that it neither adds nor removes is down",
+    ),
+    KnownBug(
+        "KAFKA-19130",
+        "kraft",
+        "A new controller starts a session for fenced brokers. A restarted broker cannot register until that ends.",
+        "PR apache/kafka#19454; ClusterControlManager.activate",
+        (),
+        (RenewsFencedSessions,),
+        releases=Affected(first="4.0", fixed=("4.1.0",), is_always_on=True),
+        harm="after a controller failover, a restarted broker waits one session before it can register",
+    ),
+    KnownBug(
+        "FENCED-REPLACED",
+        "kraft",
+        "A new process replaces a fenced broker at once. Later releases wait until its session has ended.",
+        "BrokerHeartbeatManager.hasValidSession of 3.9, which KAFKA-17793 has changed",
+        (),
+        (FencedMayBeReplaced,),
+        releases=Affected(fixed=("4.0.0",), read=("3.9",), is_always_on=True),
+        is_flaw=False,
+    ),
+    _left_out(
+        "KAFKA-14145",
+        "The quorum's leader does not end a waiting fetch when only the high watermark has risen.",
+        "PR apache/kafka#19800",
+        "4.1.0",
+    ),
+    _left_out(
+        "KAFKA-14121",
+        "A reassignment request cannot forbid a change of the replication factor.",
+        "PR apache/kafka#18983",
+        "4.1.0",
+    ),
+    _left_out(
+        "KAFKA-16926",
+        "The quorum's leader repeats BeginQuorumEpoch to voters that are fetching too.",
+        "PR apache/kafka#20318",
+        "4.2.0",
+    ),
+    _left_out(
+        "KAFKA-19078", "A controller cannot add itself to the voters when it starts.", "PR apache/kafka#19589", "4.2.0"
+    ),
+    _left_out(
+        "LAST-KNOWN-LEADER",
+        "The last known leader is stored when the ISR becomes empty. Later releases store it when the leader is lost.",
+        "PR apache/kafka#20629; PartitionChangeBuilder.maybeUpdateLastKnownLeader",
+        "4.2.0",
+        first="4.0",
+    ),
+    _left_out("KAFKA-19774", "A log directory cannot be closed to new replicas.", "KIP-1066", "4.3.0"),
+    _left_out("KAFKA-20395", "A controller cannot be unregistered.", "PR apache/kafka#22191", "4.4.0"),
+)
