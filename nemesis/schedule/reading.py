@@ -125,6 +125,17 @@ def references(fault: Fault) -> list[tuple[str, str]]:
     return found
 
 
+def referred_to(schedule: Sequence[Fault], positions: Iterable[int]) -> set[int]:
+    """Return these positions, and those of all faults that they refer to, directly or not."""
+    named = {fault.name: position for position, fault in enumerate(schedule)}
+    found, waiting = set[int](), list(positions)
+    while waiting:
+        if (position := waiting.pop()) not in found:
+            found.add(position)
+            waiting += [named[name] for _, name in references(schedule[position])]
+    return found
+
+
 def renamed(faults: Sequence[Fault], suffix: str) -> list[Fault]:
     """Return the faults with a suffix on their names, and on their references to each other."""
     names = [fault.name for fault in faults]

@@ -8,7 +8,7 @@ from fencepost.harness.search.branching.handovers import HandoverKind
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.schedule.reading import references
+from fencepost.nemesis.schedule.reading import referred_to
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,11 +65,5 @@ def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us
     # guarantees in advance: without it, they would still check less.
     if any(not fault.is_generated or fault.beyond for fault in schedule):
         return frozenset()
-    positions = {fault.name: position for position, fault in enumerate(schedule)}
-    needed = [position for position, at_us in fired_us.items() if at_us <= time_us]
-    unneeded = set(range(len(schedule)))
-    while needed:
-        if (position := needed.pop()) in unneeded:
-            unneeded.remove(position)
-            needed += [positions[name] for _, name in references(schedule[position])]
-    return frozenset(unneeded)
+    needed = referred_to(schedule, (position for position, at_us in fired_us.items() if at_us <= time_us))
+    return frozenset(range(len(schedule))) - needed

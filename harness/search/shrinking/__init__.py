@@ -103,12 +103,16 @@ def shrink_spec(
             shrink(shrinker)
         except KeyboardInterrupt:
             interrupted = True
+    finished = not interrupted and shrinker.seconds_left > 0
     whole = run(shrinker.spec)
     if not any(violation.rule == shrinker.rule for result in whole.results for violation in result.violations):
         # Later events cancelled the violation, so stop the run at the violation.
         whole = run(shrinker.spec, until_rules=(shrinker.rule,))
-    finished = not interrupted and shrinker.seconds_left > 0
     if not interrupted:
+        # To trace a flaw can take longer than the budget. Whatever ends the command then, the run is stored.
+        if whole.spec.flaws is not None:
+            with contextlib.suppress(StoreError):
+                store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
         explain(whole, shrinker.rule)
         name_flaws(whole, shrinker.rule)
     try:
@@ -150,7 +154,7 @@ def shrink_failures(
     for rule, outcome in firsts.items():
         store = campaign.config.store
         if unrepeatable := [gap.message for gap in outcome.gaps if gap.kind == GapKind.NOT_DETERMINISTIC]:
-            campaign.unwritten.append(f"{rule} at seed {outcome.seed} was not shrunk: {unrepeatable[0]}")
+            campaign.unwritten.append(f"{rule} at {outcome.name} was not shrunk: {unrepeatable[0]}")
             continue
         try:
             if outcome.run_directory is not None:
@@ -168,7 +172,7 @@ def shrink_failures(
         except KeyboardInterrupt:
             continue
         except FencepostError as error:
-            campaign.unwritten.append(f"{rule} at seed {outcome.seed} was not shrunk: {error}")
+            campaign.unwritten.append(f"{rule} at {outcome.name} was not shrunk: {error}")
     return shrunk
 
 

@@ -28,12 +28,17 @@ from fencepost.nemesis.core.faults import Fault, Trigger, at_time, triggered
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import is_partition
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.reading import referred_to
 
 _Timed = TypeVar("_Timed", Fault, Op)
 
 _SECOND_US = 1_000_000
 #: The number of seeds to try for each candidate, once a single seed makes no more progress.
 _SEEDS_TRIED = 3
+#: With more faults than this, it takes too many runs to find the needed ones by halving.
+_DENSE_FAULTS = 8
+#: How many of the likeliest faults are then tried alone.
+_LIKELY_FAULTS = (2, 6, 18)
 #: The run is divided into this many parts to find out how much of its beginning can be removed.
 _PARTS = 8
 #: The gap that `close_gaps` leaves between two start times, and how many of the longest gaps it tries.
@@ -56,7 +61,24 @@ def shrink(shrinker: Shrinker) -> None:
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
             for shrinking_pass in _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES:
-                shrinking_pass(shrinker)
+                if shrinker.seconds_left:
+                    shrinking_pass(shrinker)
+
+
+def keep_related_faults(shrinker: Shrinker) -> None:
+    """In a dense schedule, try only the few likeliest causes among its faults; then more, and all that are related."""
+    schedule, related = shrinker.spec.schedule, shrinker.best.related
+    if len(schedule) <= _DENSE_FAULTS:
+        return
+    sizes = [*(size for size in _LIKELY_FAULTS if size < len(related)), len(related)]
+    kept = (_with_prerequisites(schedule, related[:size]) for size in sizes)
+    shrinker.first_accepted({"faults": faults} for faults in kept if len(faults) < len(schedule))
+
+
+def _with_prerequisites(schedule: Sequence[Fault], positions: Sequence[int]) -> list[Fault]:
+    """Return these faults, and those that they wait for or take their targets from."""
+    kept = referred_to(schedule, positions)
+    return [fault for position, fault in enumerate(schedule) if position in kept]
 
 
 def drop_all_faults(shrinker: Shrinker) -> None:
@@ -396,7 +418,7 @@ def _rounded(time_us: int) -> int:
 
 
 _PASSES = (
-    *(drop_all_faults, keep_the_subject),
+    *(drop_all_faults, keep_related_faults, keep_the_subject),
     *(drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings),
     *(drop_faults, name_messages, drop_operations, close_gaps, drop_nodes),
     *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),

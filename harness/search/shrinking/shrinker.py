@@ -14,6 +14,8 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.in_force import faults_in_force
+from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.violations.reported import violations_of
@@ -54,6 +56,7 @@ class FailedRun:
     harm: what the violation did beyond breaking the rule.
     subject: the topics, groups and transactional ids that it is about.
     messages: the type of the message at which each such fault hit, by its position.
+    related: the positions of the earlier faults on the violation's partitions, groups and nodes, the likeliest first.
     """
 
     spec: RunSpec
@@ -63,6 +66,7 @@ class FailedRun:
     harm: frozenset[str] = frozenset()
     subject: frozenset[str] = frozenset()
     messages: dict[int, str] = field(default_factory=dict)
+    related: tuple[int, ...] = ()
 
 
 def attempt(candidate: CandidateSpec) -> FailedRun | None:
@@ -88,14 +92,27 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
     }
     violations = violations_of(result.results)
     violation = next(violation for violation in violations if violation.rule == rule)
+    causes = Causes(result.header, result.events)
+    scope = causes.scope(violation)
+    # Those in force come first, and then the latest. A fault after the state went wrong is no cause of it.
+    in_force = {fault.fault for fault in faults_in_force(causes.history_index, scope)}
+    related = [
+        place
+        for place, fault in faults.items()
+        if fault.time_us <= scope.time_us and scope.closeness(fault) >= Closeness.NODE
+    ]
+    related.sort(
+        key=lambda place: (place not in in_force, faults[place].time_us > scope.onset_us, -faults[place].time_us)
+    )
     return FailedRun(
         spec=result.spec,
         end_us=result.end_us,
         detected_early=result.stopped_at is not None,
         injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
         harm=harm_of(violation, violations, result.events),
-        subject=frozenset(Causes(result.header, result.events).scope(violation).topics),
+        subject=frozenset(scope.topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
+        related=tuple(related),
     )
 
 
@@ -176,6 +193,8 @@ class Shrinker:
 
         Return its index, or None if there is none.
         """
+        if not self.seconds_left:
+            return None  # A pass may have thousands of changes left, and even to prepare them takes time.
         begun: list[tuple[int, str]] = []
         outcomes = self.runner.run(self._untried(candidates, begun))
         for position, failure in enumerate(outcomes):
@@ -268,7 +287,8 @@ def begin(
     # `draws` is the number of a fault's random stream, by default its position. Pin it, so that removing one fault does
     # not change the random choices of the others.
     numbered = [replace(fault, draws=stream_number(fault, position)) for position, fault in enumerate(spec.schedule)]
+    began = time.monotonic()
     failure = attempt(CandidateSpec(spec.with_schedule(numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")
-    return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, first_seed=spec.seed)
+    return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, began, first_seed=spec.seed)

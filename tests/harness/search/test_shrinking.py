@@ -23,6 +23,7 @@ from fencepost.harness.search.shrinking.passes import (
     drop_generated_settings,
     drop_nodes,
     drop_the_beginning,
+    keep_related_faults,
     name_messages,
     shrink,
     simplify_faults,
@@ -391,3 +392,22 @@ def test_a_fault_at_any_new_message_gets_the_type_that_it_met():
         shrinker = begin(failing, "ZkLogMatching", 600, lambda _: None, runner)
         name_messages(shrinker)
     assert shrinker.spec.schedule[1].at_point.point == "sent:NewLeader"
+
+
+def test_shrinking_first_keeps_only_the_faults_that_are_related_to_the_violation():
+    noise = [Fault("pause", 1000, 1_200_000 + 50_000 * step, target="client 0") for step in range(12)]
+    dense = FAILING.with_schedule([*noise, *FAILING.schedule])
+    with CandidateRunner() as runner:
+        shrinker = begin(dense, RULE, 600, lambda _: None, runner)
+        keep_related_faults(shrinker)
+    assert shrinker.runs == 2
+    assert "isolate" in [fault.kind for fault in shrinker.spec.schedule]
+    assert shrinker.size.faults <= 2
+
+
+def test_no_candidate_is_prepared_after_the_budget_of_shrinking(monkeypatch):
+    with CandidateRunner() as runner:
+        shrinker = begin(FAILING, RULE, 0, lambda _: None, runner)
+        monkeypatch.setattr(shrinking.shrinker, "_changed", lambda *_: pytest.fail("it prepared a candidate"))
+        simplify_faults(shrinker)
+    assert shrinker.runs == 1
