@@ -1,7 +1,9 @@
 """Runs a campaign seed by seed in this process, so that a benchmark can stop it at a CPU time."""
 
 import tempfile
+import time
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
@@ -11,6 +13,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
+from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.simulation.spec import RunSpec
 
 
@@ -36,3 +39,20 @@ def outcomes(spec: RunSpec, branches: int | None = None, sought: tuple[str, ...]
             outcome = simulate_seed(config, seed, rarity.guidance(seed), branches)
             rarity.add(outcome.states)
             yield outcome
+
+
+def sweep_outcomes(spec: RunSpec, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:
+    """Yield the outcome of each case of `campaign --sweep`, from the spec's seed on, without end.
+
+    The first outcome of a sweep includes the CPU time of its tracing.
+    """
+    with tempfile.TemporaryDirectory() as store:
+        for seed in count(spec.seed):
+            began_s = time.process_time()
+            sweep = FailoverSweep(replace(spec, seed=seed))
+            tracing_s = time.process_time() - began_s
+            config = CampaignConfig(sweep, seed, 0, 1, Path(store), sought=sought, search_only=True)
+            for case in sweep.runnable(config):
+                outcome = case.perform(config.store_policy)
+                outcome.cpu_seconds, tracing_s = outcome.cpu_seconds + tracing_s, 0
+                yield outcome

@@ -1,12 +1,15 @@
 """Measures how many published bugs a campaign finds in a CPU-minute, with and without branches.
 
-    python -m benchmarks.search [--property] [--sample N] [--seconds S] [--first SEED] [--jobs N] [ID ...]
+    python -m benchmarks.search [--property | --sweep] [--sample N] [--seconds S] [--first SEED] [--jobs N] [ID ...]
 
 Each search has the bug's mode, settings and workload, and the default faults. It ends when one of the bug's rules is
 broken, or after S CPU-seconds. Both searches for a bug begin at the same seed, which is new unless --first gives it.
 
 With --property, it compares a campaign with the README's property test, without `kinds`, on the known bugs that break
 one of the four invariants. The test has as many examples as fit into the time.
+
+With --sweep, it compares seeds, seeds with branches, and `campaign --sweep` on those bugs. The last column is a search
+that gives half of the time to seeds, and half to the sweep, in turns.
 """
 
 import argparse
@@ -18,7 +21,7 @@ from functools import partial
 from statistics import median
 from typing import NamedTuple
 
-from benchmarks.campaigns import outcomes
+from benchmarks.campaigns import outcomes, sweep_outcomes
 from benchmarks.property_tests import property_search
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.suite.registry import CHECKERS
@@ -44,12 +47,12 @@ class Search(NamedTuple):
         return f"{'' if self.is_found else '> '}{self.cpu_seconds:.1f}"
 
 
-def search(bug_id: str, first: int, branches: int | None, most_seconds: float) -> Search:
+def search(bug_id: str, first: int, branches: int | None, most_seconds: float, sweeps: bool = False) -> Search:
     """Run the seeds of a campaign in this process. Without a number of branches, only unusual seeds get some."""
     bug, used_s = all_bugs()[bug_id], 0.0
     mode = "kraft" if bug.mode == "any" else bug.mode
     spec = RunSpec(first, mode, bugs=(bug_id,), draws_cluster=True, workload_kind=bug.workload)
-    for outcome in outcomes(spec, branches, bug.rules):
+    for outcome in sweep_outcomes(spec, bug.rules) if sweeps else outcomes(spec, branches, bug.rules):
         used_s += outcome.cpu_seconds
         is_found = any(violation.rule in bug.rules for violation in outcome.violations)
         if is_found or used_s >= most_seconds:
@@ -57,7 +60,19 @@ def search(bug_id: str, first: int, branches: int | None, most_seconds: float) -
     return Search(used_s, is_found)
 
 
+def _in_turns(one: Search, other: Search, most_seconds: float) -> Search:
+    """Return the search that gives each of these half of its time."""
+    found_s = min((2 * half.cpu_seconds for half in (one, other) if half.is_found), default=math.inf)
+    return Search(min(found_s, most_seconds), found_s <= most_seconds)
+
+
 def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
+    if options.sweep:
+        seeds, branched = (
+            search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches)
+        )
+        swept = search(bug_id, options.first, 0, options.seconds, sweeps=True)
+        return [seeds, branched, swept, _in_turns(seeds, swept, options.seconds)]
     if options.property:
         tested = Search(*property_search(all_bugs()[bug_id], options.first, options.seconds))
         return [search(bug_id, options.first, options.branches or 0, options.seconds), tested]
@@ -98,18 +113,20 @@ def main() -> None:
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
     parser.add_argument("--branches", type=int, help="for each seed (default: 16 for unusual seeds)")
     parser.add_argument("--property", action="store_true", help="compare a campaign with a property test")
+    parser.add_argument("--sweep", action="store_true", help="compare seeds and branches with the sweep")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
-    bug_ids = options.bug_ids or _candidates(options.property)
+    bug_ids = options.bug_ids or _candidates(options.property or options.sweep)
     sample = len(bug_ids) if options.sample is None else min(options.sample, len(bug_ids))
     if unknown := [bug_id for bug_id in bug_ids if bug_id not in all_bugs()]:
         parser.error(f"there is no bug {unknown[0]}; `fencepost bugs` lists them")
     if min(sample, options.seconds, options.jobs, 1 if options.branches is None else options.branches) <= 0:
         parser.error("--sample, --seconds, --branches and --jobs must be above 0")
     bug_ids, rows = sorted(random.Random(options.first).sample(bug_ids, sample)), []
+    columns = ["campaign", "property"] if options.property else ["plain", "branches"]
     _row(
         f"CPU-seconds from seed {options.first}",
-        ("campaign", "property") if options.property else ("plain", "branches"),
+        ["plain", "branches", "sweep", "half each"] if options.sweep else columns,
     )
     with ProcessPoolExecutor(options.jobs) as pool:
         for bug_id, searches in zip(bug_ids, pool.map(partial(_both, options), bug_ids), strict=True):
@@ -118,7 +135,10 @@ def main() -> None:
     # To rank by one column would pick its bad luck, and flatter the other.
     hardest = sorted(rows, key=lambda row: math.prod(one.cpu_seconds for one in row))[2 * len(rows) // 3 :]
     _row("found", [sum(result.is_found for result in column) for column in zip(*rows, strict=True)])
-    _row("found by both", [sum(all(result.is_found for result in row) for row in rows)])
+    _row(
+        "found by all" if options.sweep else "found by both",
+        [sum(all(result.is_found for result in row) for row in rows)],
+    )
     _row("median of the hardest third", list(map(_median, zip(*hardest, strict=True))))
     _row("mistakes found in a CPU-minute", list(map(_finds_per_minute, zip(*rows, strict=True))))
 

@@ -32,14 +32,14 @@ from fencepost.histories.errors import StoreError
 
 def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branches: int = 0) -> SeedOutcome:
     """Simulate and check one seed. If its own run passes but one of its branches fails, the seed fails."""
-    started_s = _cpu_seconds()
+    started_s = cpu_seconds()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
         tracer = Tracer(run.execution) if branches else None
         result = run.result()
         name_flaws(result)
-        outcome = _outcome_of(config, result)
+        outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if tracer is not None and (result or config.sets_aside(outcome)):
@@ -53,17 +53,18 @@ def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branche
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)
-    outcome.cpu_seconds = _cpu_seconds() - started_s
+    outcome.cpu_seconds = cpu_seconds() - started_s
     return outcome
 
 
-def _cpu_seconds() -> float:
+def cpu_seconds() -> float:
     """Return the CPU time of this thread and of the forked processes that have ended."""
     times = os.times()
     return time.thread_time() + times.children_user + times.children_system
 
 
-def _outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
+def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
+    """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
@@ -93,9 +94,12 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
         outcome.verdict, outcome.gaps = "unknown", [explored.gap]
 
 
-def store_runs(config: CampaignConfig, outcome: SeedOutcome) -> None:
-    """Move the outcome's runs into the store, with their reports. Note where the last one is, or why it is not."""
-    for result, suffix in ((outcome.result, ""), (outcome.branch, "-branch")):
+def store_runs(config: CampaignConfig, outcome: SeedOutcome, own_suffix: str = "") -> None:
+    """Move the outcome's runs into the store, with their reports. Note where the last one is, or why it is not.
+
+    own_suffix: ends the name of its own run.
+    """
+    for result, suffix in ((outcome.result, own_suffix), (outcome.branch, "-branch")):
         if result is None:
             continue
         try:

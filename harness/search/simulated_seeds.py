@@ -83,9 +83,13 @@ class SeedRun:
         # Imported here, so that the parent process can start its workers sooner.
         from fencepost.harness.search.seed import simulate_seed
 
-        simulated_s = (1 + self.branches) * self.config.spec.duration_us / 1_000_000
-        set_deadline(_SEED_S + _SLOWDOWN * simulated_s + self.config.subject.about.overtime_s)
+        set_deadline(deadline_s(self.config, 1 + self.branches))
         return for_parent(self.config, simulate_seed(self.config, self.seed, self.guidance, self.branches))
+
+
+def deadline_s(config: CampaignConfig, runs: int = 1) -> float:
+    """Return the wall-clock time after which a case with so many runs counts as hanging."""
+    return _SEED_S + _SLOWDOWN * runs * config.spec.duration_us / 1_000_000 + config.subject.about.overtime_s
 
 
 def for_parent(config: CampaignConfig, outcome: SeedOutcome) -> SeedOutcome:

@@ -59,7 +59,7 @@ GROUPS = ("billing", "reporting")
 #: The resources for denials. They first get an ALLOW for all, because a resource with any ACL is closed by default.
 _ACL_RESOURCES = ("topic:clicks", "group:reporting")
 #: If allow.everyone.if.no.acl.found is false, the administrator first allows everything on these resources.
-_EVERYTHING = ("topic:*", "group:*", f"cluster:{CLUSTER_NAME}")
+EVERYTHING = ("topic:*", "group:*", f"cluster:{CLUSTER_NAME}")
 _RECOVERY_MIX = (
     ("produce", 42),
     ("poll", 26),
@@ -309,7 +309,7 @@ class _WorkloadGenerator:
         self._factor = min(config.default_replication_factor, shape.brokers)
         self._topic_config = dict(topic_config)
         closed = config.authorizer_class_name and not config.allow_everyone_if_no_acl_found
-        self._opened = (*_EVERYTHING, *_ACL_RESOURCES) if closed else _ACL_RESOURCES
+        self._opened = (*EVERYTHING, *_ACL_RESOURCES) if closed else _ACL_RESOURCES
         # Seeds differ in the size of their batches and in their use of idempotence.
         self._idempotent_halves = rng.choice((0, 1, 2))  # none, half or all of the writes with acks=all
         self._largest_batch = rng.choice((1, 1, 3))

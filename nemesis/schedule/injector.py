@@ -18,7 +18,7 @@ from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindi
 from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.kinds.process import DOWN
-from fencepost.nemesis.schedule.triggers import Triggers
+from fencepost.nemesis.schedule.triggers import Triggers, Watcher
 
 _RETRY_US = 100_000
 
@@ -62,6 +62,15 @@ class Injector:
         """Append faults to a schedule that has started."""
         self._faults += faults
         self._arm(len(self._faults) - len(faults))
+
+    def replace_last(self, fault: Fault) -> None:
+        """Put a fault in place of the schedule's last one, whose trigger must be unable to fire."""
+        self._faults[-1] = fault
+        self._arm(len(self._faults) - 1)
+
+    def watch(self, points: Sequence[str], watcher: Watcher) -> None:
+        """Report each occurrence of these general points until the heal. That does not change the run."""
+        self._triggers.watch(points, watcher)
 
     def _arm(self, first: int) -> None:
         for index, fault in enumerate(self._faults[first:], first):

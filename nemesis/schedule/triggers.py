@@ -1,6 +1,6 @@
 """Count the occurrences of points for the triggers that wait for them."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -12,6 +12,8 @@ from fencepost.nemesis.core.targets import Occurrence, TargetBindings, candidate
 
 #: Called with the fault's index and the occurrence that fired its trigger.
 OnFire = Callable[[int, Occurrence], None]
+#: Called with the point, the node, and for a message its receiver and its socket.
+Watcher = Callable[[str, int, int | None, Any], None]
 
 
 @dataclass(slots=True, eq=False)
@@ -41,6 +43,9 @@ class Triggers:
         self._begun: dict[str, None] = {}
         #: The general points that the cluster reports. Each report costs time, so they are only the awaited ones.
         self._probed: list[str] = []
+        #: The general points that somebody watches, and the function that gets each occurrence.
+        self._watched: Sequence[str] = ()
+        self._watcher: Watcher | None = None
         #: When the delays of all triggers that have fired are over.
         self.last_due_us = 0
 
@@ -48,6 +53,11 @@ class Triggers:
         """Ask the cluster to report its failpoints, if one of these triggers needs that."""
         if not all(is_general(trigger.point) for trigger in triggers):
             self._cluster.on_point(self._on_point)
+
+    def watch(self, points: Sequence[str], watcher: Watcher) -> None:
+        """Report each occurrence of these general points, until `clear`."""
+        self._watched, self._watcher = points, watcher
+        self._probe(self._probed)
 
     def wait(self, trigger: Trigger, on_fire: OnFire, index: int) -> None:
         """Call `on_fire` in an event of its own, once the trigger has fired and its delay has passed."""
@@ -82,9 +92,11 @@ class Triggers:
 
     def _probe(self, points: list[str]) -> None:
         self._probed = points
-        self._cluster.on_general_points(tuple(points), self._on_point)
+        self._cluster.on_general_points((*points, *self._watched), self._on_point)
 
     def _on_point(self, point: str, node: int, peer: int | None = None, socket: Any = None) -> None:
+        if self._watcher is not None and point in self._watched:
+            self._watcher(point, node, peer, socket)
         if not self._waiting.get(point):
             if point in self._probed:
                 self._probe([other for other in self._probed if other != point])

@@ -18,6 +18,7 @@ from fencepost.harness.results.violations.order import rules
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, Campaign
 from fencepost.harness.search.shrinking.shrinker import Shrunk
+from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import untested
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
@@ -48,6 +49,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "branches": campaign.branches.to_data(),
         "refusals": dict(sorted(campaign.refusals.items())),
         **({"plugins": [plugin.to_data() for plugin in config.plugins]} if config.plugins else {}),
+        **({} if (sweep := grid_of(campaign)) is None else {"sweep": sweep.to_data()}),
         "sought": list(config.sought),
         "kernel_events": campaign.kernel_events,
     }

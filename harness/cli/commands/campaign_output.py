@@ -40,6 +40,7 @@ from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
+from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.plugins.plugin import changed_words
@@ -71,7 +72,8 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
     of_seeds = (what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
     shown: Round | None = None
     done_before = resumed_before = 0
-    if config.is_simulation:
+    has_only_seeds = config.is_simulation and bool(config.seeds)
+    if has_only_seeds:
         watch.begin(*of_seeds)
 
     def show(campaign: Campaign) -> None:
@@ -82,7 +84,7 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
                 printer = Printer(sys.stderr)
                 printer.width = printer.width or COLUMNS
                 printer.line(f"fencepost: {campaign.announcements.pop(0)}", hang=2)
-        if not config.is_simulation and campaign.round is not None and campaign.round is not shown:
+        if not has_only_seeds and campaign.round is not None and campaign.round is not shown:
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", shown.size, None)))
         words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
@@ -104,6 +106,8 @@ def print_campaign(
     smallest = shrink_output.failures_of(shrunk or {})
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
+    if (sweep := grid_of(campaign)) is not None:
+        screen.listed("sweep", sweep.lines(), Rank.ALWAYS)
     with screen.verbose_if(campaign.verdict == "invalid"):
         screen.listed(
             "checked",
@@ -158,6 +162,8 @@ def runs_words(campaign: Campaign) -> str:
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
     length = count(len(spec.procedure.steps), "step") if spec.procedure else f"{duration(spec.duration_us)} simulated"
     each = f"{spec.mode}, {shape}, {length} each{bugs}"
+    if not config.seeds:
+        seeds, each = f"{campaign.done}/{campaign.seeds} cases", f"{spec.mode}, {shape}, seed {spec.seed}{bugs}"
     return f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; {each}"
 
 
@@ -197,8 +203,8 @@ def add_verdict(
     if verdict != "invalid":
         screen.caveats("lost", totals.loss_lines(conclusion.claims))
     if screen.verbose:
-        losses = ((outcome.seed, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
-        named = ({**loss, "message": f"seed {seed}: {loss['message']}"} for seed, loss in losses)
+        losses = ((outcome.name, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
+        named = ({**loss, "message": f"{name}: {loss['message']}"} for name, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
         screen.caveats("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))
@@ -219,7 +225,9 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
         screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
         is_as_asked = campaign.config.until_failure and bool(campaign.found()) and not campaign.interrupted
-        words = f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}"
+        words = (
+            f"ended early: {campaign.stopped} after {campaign.runs_words('seed' if campaign.config.seeds else 'case')}"
+        )
         screen.heading(
             words, style="yellow" if campaign.interrupted else "", rank=Rank.VERBOSE if is_as_asked else Rank.ALWAYS
         )
@@ -320,7 +328,7 @@ def unknown_reasons(campaign: Campaign) -> Iterator[tuple[str, SeedOutcome]]:
             firsts.setdefault(reason, outcome)
     for reason, first in firsts.items():
         others = campaign.reasons[reason] - 1
-        more = f"   (and {count(others, 'more seed')} like it)" if others else ""
+        more = f"   (and {count(others, 'more case' if first.case else 'more seed')} like it)" if others else ""
         yield f"{first.name}: {first.reason}{more}", first
 
 
@@ -375,7 +383,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     config = campaign.config
     if campaign.verdict != "valid" and any(outcome.verdict != "valid" for outcome in campaign.outcomes.values()):
         return
-    if config.plugins and not config.spec.bugs:
+    if not config.seeds or (config.plugins and not config.spec.bugs):
         return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
@@ -395,7 +403,7 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or the campaign itself."""
     if outcome.run_directory is not None:
         return outcome.replay or output.replay_line(outcome.run_directory, plugins=campaign.config.plugins)
-    if (outcome.branches.tried and outcome.verdict != "valid") or not campaign.config.is_simulation:
+    if (outcome.branches.tried and outcome.verdict != "valid") or outcome.case or not campaign.config.is_simulation:
         return typed_command()  # `run` has other faults
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)

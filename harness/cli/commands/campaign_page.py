@@ -20,6 +20,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.summary import store_campaign
+from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import untested
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.durations import clock
@@ -85,6 +86,7 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
         overview.setup.append("; ".join([f"Plugin: {files}", *plugin_lines(campaign.conclusion().claims)]))
     overview.notes += cluster.surprises
     overview.times_divided_by = cluster.times_divided_by
+    overview.sweep = grid_of(campaign)
     overview.untested = untested(campaign)._asdict()
     overview.statements = {rule.name: rule.statement for rule in spec.user_rules}
 

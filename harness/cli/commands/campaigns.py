@@ -27,11 +27,12 @@ from fencepost.harness.cli.options import (
     pools,
     remark,
 )
-from fencepost.harness.cli.values import PATH
+from fencepost.harness.cli.values import FLAG, PATH
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
+    from fencepost.harness.cli.run_spec import RunOptions
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 
@@ -42,6 +43,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
     first: int = 0
     branches: int | None = None
     guide: str | None = None
+    sweep: bool = False
 
 
 @click.command(
@@ -52,6 +54,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
+@Option("--sweep", FLAG, "Try every single fault at every step of each failover, instead of random seeds.")
 @shared.BRANCHES.here(unset="0")
 @declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
@@ -62,31 +65,20 @@ def campaign(options: CampaignOptions) -> int:
     \b
     fencepost campaign --runs 15
     fencepost campaign --bug KAFKA-1211 --until-failure
+    fencepost campaign --sweep --mode zk
     """
     from fencepost.harness.cli.commands import campaign_export, campaign_output, campaign_page, shrink_output
-    from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.signals import interruptible
-    from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.shrinking import shrink_failures
-    from fencepost.harness.search.simulated_seeds import SimulatedSeeds
     from fencepost.model.bugs.catalogue import all_entries
 
-    # The spec of the first seed, with notes and caveats for the user about the settings that were given.
-    run_options = build_spec(options.first, options, is_campaign=True)
-    # A branch is a copy of a seed's run that goes on with further faults.
-    branches = shared.branches_asked(options.branches, options.guide)
-    if branches and run_options.spec.faults is not None:
-        option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
-        raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
-    seeds = options.runs or (None if options.time_limit else _SEEDS)
-    is_breadth_first = branches and options.branches is None
-    plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
+    run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
     config = campaign_config(
-        SimulatedSeeds(run_options.spec, branches, plain_seeds),
+        subject,
         seeds,
         options,
         # The rules that must catch the bugs of --bug.
@@ -117,6 +109,46 @@ def campaign(options: CampaignOptions) -> int:
         options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster))
     )
     return EXIT_CODES[done.verdict]
+
+
+def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+    """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
+    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.search.branching.rarity import default_plain_seeds
+    from fencepost.harness.search.simulated_seeds import SimulatedSeeds
+
+    # The spec of the first seed, with notes and caveats for the user about the settings that were given.
+    run_options = build_spec(options.first, options, is_campaign=True)
+    # A branch is a copy of a seed's run that goes on with further faults.
+    branches = shared.branches_asked(options.branches, options.guide)
+    if branches and run_options.spec.faults is not None:
+        option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
+        raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
+    seeds = options.runs or (None if options.time_limit else _SEEDS)
+    is_breadth_first = branches and options.branches is None
+    plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
+    return run_options, SimulatedSeeds(run_options.spec, branches, plain_seeds), seeds
+
+
+def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+    """Return the same as `_seeds` for --sweep, after tracing the failovers."""
+    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.search.sweep.subject import FailoverSweep
+    from fencepost.nemesis.generators.selection import ALL
+
+    for flag, value in (("--runs", options.runs), ("--branches", options.branches), ("--guide", options.guide)):
+        if value:
+            raise InputError(
+                f"{flag}: a sweep has its own cases; leave it out, and shorten the sweep with --time-limit"
+            )
+    # A scenario keeps its own workload, and a stored run its own seed unless another is given.
+    run_options = build_spec(options.first, replace(options, faults=ALL), has_seed=False)
+    spec = replace(run_options.spec, seed=options.first or run_options.spec.seed)
+    with ProgressDisplay() as watch:
+        watch.begin("tracing the failovers")
+        sweep = FailoverSweep(spec, options.faults)
+    return run_options._replace(spec=replace(spec, draws_cluster=False)), sweep, 0
 
 
 def campaign_config(

@@ -44,6 +44,7 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
         "notes": list(map(str, overview.notes)),
         "grid": seed_grid(summary.seeds, summary.runs, link),
         "failures": [_failure(group, overview, link) for group in overview.failures],
+        "sweep": overview.sweep and overview.sweep.for_page(link),
         "unknown": list(map(str, overview.unknown)) or [gap.message for claim in claims for gap in claim.gaps],
         **_guarantees(claims),
         "faults": _fault_table(overview.faults),

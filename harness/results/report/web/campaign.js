@@ -108,6 +108,44 @@ function untriedLists({lines, lists}) {
   return [element("p", {}, "Each selected kind of fault, operation, fencing check and rule came up at least once.")];
 }
 
+function failoverGrid({title, totals, rows}, kinds) {
+  const cell = one =>
+    element("td", {}, one && seedSquare({state: one.state, title: `${one.name}: ${one.state}`, report: one.report}));
+  const row = (step, index) =>
+    element(
+      "tr",
+      {},
+      element("td", {class: "facts"}, index + 1),
+      element("td", {class: "facts"}, seconds(step.time_us)),
+      element("th", {scope: "row"}, step.words),
+      ...step.cells.map(cell),
+    );
+  const heads = ["Step", "Time", "What happens", ...kinds].map(name => element("th", {scope: "col"}, name));
+  const states = Object.entries(totals).map(([state, total]) => `${number(total)} ${state}`);
+  const grid = folded(
+    `${title}: ${counted(rows.length, "step")}; ${states.join(", ") || "it did not happen"}`,
+    element("div", {class: "swept"}, element("table", {}, element("tr", {}, ...heads), ...rows.map(row))),
+  );
+  grid.open = Boolean(totals.invalid || totals.unknown);
+  return grid;
+}
+
+function sweepSection({kinds, lines, failovers}) {
+  const states = ["valid", "invalid", "unknown", "not fired", "not run"];
+  return section(
+    "sweep",
+    "Steps and faults of each failover",
+    lines.map(line => `${capital(line)}.`).join(" "),
+    element(
+      "p",
+      {class: "facts legend small"},
+      ...states.map(state => element("span", {}, seedSquare({state}), state)),
+      "Steps of one node in one instant share the cases that hit the node.",
+    ),
+    ...failovers.map(failover => failoverGrid(failover, kinds)),
+  );
+}
+
 function ruleRow(rule) {
   return element(
     "div",
@@ -127,6 +165,7 @@ fill(
   headline(),
   failures.length ? section("failures", "Failures, by cause", null, ...failures.map(failureCard)) : null,
   unknown.length ? section("unknown", "What could not be checked", null, bullets(unknown)) : null,
+  campaign.sweep ? sweepSection(campaign.sweep) : null,
   program.length ? section("program", "Your program", null, claimCards(program)) : null,
   section(
     "invariants",

@@ -1,0 +1,215 @@
+"""Finds the failovers of a run, and their steps.
+
+A *step* is a message that a server sends, or the start or the end of an fsync. Two are the same if they agree in the
+node, the receiver, the type of message, and what the node has just observed. No list of messages is used.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from fencepost.harness.results.runs.run import drive
+from fencepost.harness.search.branching.handovers import HandoverKind, handovers
+from fencepost.harness.search.sweep.failovers import Failover, SweepTimes, run_around
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.recovered import outstanding_work
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.text.durations import seconds
+from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
+from fencepost.nemesis.core.faults import Trigger
+
+_FSYNC_WORDS = {f"{SYNCING}any": "begins an fsync", f"{SYNCED}any": "ends an fsync"}
+#: A failover gets this many times the duration of a long fault to happen and to end.
+_PATIENCE = 3
+
+
+class Step(NamedTuple):
+    """The first occurrence of a step.
+
+    trigger: fires at it, in any run that is the same until then.
+    peer: the receiver of a message; None for an fsync.
+    is_on_server, has_session: whether the node is a server, and whether it can have a ZooKeeper session.
+    """
+
+    words: str
+    trigger: Trigger
+    node: int
+    peer: int | None
+    is_on_server: bool
+    has_session: bool
+
+    @property
+    def time_us(self) -> int:
+        """When it happens."""
+        return self.trigger.from_us
+
+
+class TracedFailover(NamedTuple):
+    """A failover with its steps. It has none if it has not happened.
+
+    spec: the complete spec of its run.
+    heals_early: a case may end the faults and the load before this spec does.
+    """
+
+    name: str
+    title: str
+    spec: RunSpec
+    times: SweepTimes
+    steps: Sequence[Step]
+    heals_early: bool = False
+
+
+class _Occurrence(NamedTuple):
+    """message: its type, or the point of an fsync. after: what the node has observed in the same instant."""
+
+    time_us: int
+    node: int
+    peer: int | None
+    message: str
+    after: str
+
+
+class _Trace:
+    """Notes all messages and fsyncs of a run up to its heal."""
+
+    def __init__(self, spec: RunSpec) -> None:
+        self.execution = Execution(spec, is_one_of_many=True)
+        self._occurrences: list[_Occurrence] = []
+        self.execution.injector.watch((SENT_NEW, *_FSYNC_WORDS), self._note)
+        step_us = SweepTimes.of(spec).long_us
+        # A procedure is healed after its last step. If the model crashes, the case without a fault reports that.
+        while not self.execution.injector.is_healed:
+            if drive(self.execution, self.execution.cluster.now_us + step_us) is not None:
+                break
+
+    def _note(self, point: str, node: int, peer: int | None, socket: Any) -> None:
+        now_us, events = self.execution.cluster.now_us, self.execution.recorder.events
+        is_fresh = events and (events[-1].time_us, events[-1].node, events[-1].type) == (now_us, node, OBSERVE)
+        message = point if socket is None else socket.message
+        self._occurrences.append(_Occurrence(now_us, node, peer, message, events[-1].f if is_fresh else ""))
+
+    def steps(self, from_us: int, to_us: int, has_clients: bool) -> list[Step]:
+        """Return the distinct steps in this time, in their order."""
+        cluster = self.execution.cluster
+        names = {
+            **dict.fromkeys(cluster.client_ids if has_clients else (), "client"),
+            **dict.fromkeys(cluster.zookeepers, "ZooKeeper"),
+            **dict.fromkeys(cluster.controllers, "controller"),
+            **dict.fromkeys(cluster.brokers, "broker"),
+        }
+        steps: dict[tuple[object, ...], Step] = {}
+        instant: list[_Occurrence] = []
+        for one in self._occurrences:
+            if not from_us <= one.time_us <= to_us:
+                continue
+            instant = [*instant, one] if instant and instant[0].time_us == one.time_us else [one]
+            if one[1:] in steps or one.node not in names or (one.peer is not None and one.peer not in names):
+                continue
+            what = (
+                _FSYNC_WORDS[one.message]
+                if one.peer is None
+                else f"sends {one.message} to {names[one.peer]} {one.peer}"
+            )
+            words = f"{names[one.node]} {one.node} {what}" + (f", after {one.after}" if one.after else "")
+            has_session = bool(cluster.zookeepers) and names[one.node] in ("broker", "controller")
+            steps[one[1:]] = Step(
+                words, self._trigger(instant), one.node, one.peer, names[one.node] != "client", has_session
+            )
+        return list(steps.values())
+
+    def _trigger(self, instant: Sequence[_Occurrence]) -> Trigger:
+        """Return the trigger for the last of these occurrences, which are those of one instant."""
+        last = instant[-1]
+        point, count = last.message, sum(one[:4] == last[:4] for one in instant)
+        if last.peer is not None and last.message in MESSAGES[self.execution.spec.mode]:
+            point = SENT + last.message
+        elif last.peer is not None:  # A schedule cannot name a plugin's message.
+            point, count = SENT_NEW, _kinds_of_message(instant)
+        peers = None if last.peer is None else (last.peer,)
+        return Trigger(point, count, last.time_us, on={"role": "node", "id": last.node}, peers=peers)
+
+
+def _kinds_of_message(instant: Sequence[_Occurrence]) -> int:
+    """Return how many messages `sent:new` counts between the nodes of the last one."""
+    nodes, sent = {instant[-1].node, instant[-1].peer}, [one for one in instant if one.peer is not None]
+    kinds = {
+        (before.message if before is not None and before.node == one.node else one.after, one.message)
+        for before, one in pairwise([None, *sent])
+        if one is not None and {one.node, one.peer} == nodes
+    }
+    return len(kinds)
+
+
+def trace_failover(failover: Failover, given: RunSpec) -> TracedFailover:
+    """Cause a failover in the given cluster, and return its steps. Raises InputError."""
+    times = SweepTimes.of(given)
+    latest_us = times.begin_us + _PATIENCE * times.long_us
+    spec = run_around(failover, given, latest_us, latest_us)
+    period = _period_of(failover, spec, times)
+    # The run ends as soon as it can. That would change the pace of a migration, and the times of the user's workload.
+    has_own_load = given.workload is None and not given.workload_kind
+    heals_early = has_own_load and given.mode != "migration"
+    if period is not None and has_own_load:
+        end_us = period[1] + times.long_us
+        spec = run_around(failover, given, end_us, end_us if heals_early else latest_us)
+    trace = _Trace(spec)
+    steps = [] if period is None else trace.steps(*period, failover.has_clients)
+    return TracedFailover(failover.name, failover.title, trace.execution.spec, times, steps, heals_early)
+
+
+def _period_of(failover: Failover, spec: RunSpec, times: SweepTimes) -> tuple[int, int] | None:
+    """Return when a failover begins, and when the servers have finished its work. None if it does not happen."""
+    execution, cause = Execution(spec, is_one_of_many=True), len(spec.schedule) - 1
+    injector, cluster = execution.injector, execution.cluster
+    begin_us = None
+    while not injector.is_healed and drive(execution, cluster.now_us + 2 * times.brief_us) is None:
+        if begin_us is None and cause in injector.fired_us:
+            since_us = injector.fired_us[cause]
+            later = (event for event in execution.recorder.events if event.time_us >= since_us)
+            begin_us = since_us if any(one.kind == failover.handover for one in handovers(later)) else None
+        elif begin_us is not None and _is_settled(execution):
+            break
+    return None if begin_us is None else (begin_us, cluster.now_us)
+
+
+def _is_settled(execution: Execution) -> bool:
+    injector, schedule = execution.injector, execution.spec.schedule
+    lasting = (place for place, fault in enumerate(schedule) if fault.kind != "delay-migration")
+    if any(map(injector.is_active, lasting)):
+        return False
+    state = execution.cluster.describe()
+    # The operator of a migration goes on to restart nodes, so there only the change of control counts.
+    work = set(outstanding_work(state, ()))
+    return not (work & {"controller", "ensemble"} if execution.spec.mode == "migration" else work)
+
+
+def trace_schedule(spec: RunSpec) -> list[TracedFailover]:
+    """Return the failovers of a run with the user's faults or procedure. Raises InputError.
+
+    A failover begins with a fault or an operator's step. It ends shortly after the last handover before the next one.
+    """
+    trace = _Trace(spec)
+    execution, times = trace.execution, SweepTimes.of(spec)
+    events = [event for event in execution.recorder.events if event.time_us < execution.phases.heal_us]
+    moved = [one for one in handovers(events) if one.kind != HandoverKind.REBALANCE]
+    causes = dict(_causes(events))
+    failovers: list[TracedFailover] = []
+    for begin_us, next_us in pairwise([*causes, execution.phases.heal_us]):
+        if own := [one for one in moved if begin_us <= one.time_us < next_us]:
+            end_us = min(next_us - 1, own[-1].time_us + times.session_us // 3)
+            steps = trace.steps(begin_us, end_us, any(one.kind == HandoverKind.GROUP_COORDINATOR for one in own))
+            title = f"{causes[begin_us]} at {seconds(begin_us)}"
+            failovers.append(TracedFailover(f"failover-{len(failovers) + 1}", title, execution.spec, times, steps))
+    return [failover for failover in failovers if failover.steps]
+
+
+def _causes(events: Sequence[Event]) -> Iterator[tuple[int, str]]:
+    for event in events:
+        if isinstance(event, ev.Injected) and event.error is None:
+            yield event.time_us, f"The fault {event.f}"
+        elif isinstance(event, ev.StepBegan):
+            yield event.time_us, f"Step {event.step} ({event.action})"
+        elif isinstance(event, ev.MigrationStep):
+            yield event.time_us, f"The migration's step {event.step}"

@@ -1,0 +1,217 @@
+"""`campaign --sweep`: its steps, its cases, its verdict and its page."""
+
+import json
+import pickle
+from collections import Counter
+from dataclasses import replace
+from itertools import islice
+
+import pytest
+from browser import tab
+from command_line import in_process
+
+from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
+from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.results.runs.run import run
+from fencepost.harness.runtime import forking
+from fencepost.harness.runtime.pool import ThisProcess
+from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.sweep import subject, tracing
+from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
+from fencepost.harness.search.sweep.plan import swept_kinds
+from fencepost.harness.search.sweep.subject import FailoverSweep
+from fencepost.harness.search.sweep.tracing import trace_failover
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.vocabulary import Injected
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
+
+QUORUM_LEADER = FAILOVERS["kraft"][0]
+DEFAULT = RunSpec(0, draws_cluster=True)
+
+
+@pytest.fixture
+def fencepost(monkeypatch, capsys):
+    return in_process(monkeypatch, capsys)
+
+
+@pytest.fixture
+def one_failover(monkeypatch):
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (QUORUM_LEADER,)})
+
+
+@pytest.fixture
+def one_step(monkeypatch, one_failover, traced):
+    monkeypatch.setattr(subject, "trace_failover", lambda *_: traced._replace(steps=traced.steps[:1]))
+
+
+@pytest.fixture(scope="module")
+def traced():
+    return trace_failover(QUORUM_LEADER, DEFAULT)
+
+
+@pytest.fixture(scope="module")
+def scheduled():
+    """A run with the user's own fault and workload."""
+    return run_around(QUORUM_LEADER, DEFAULT, 2_500_000, 3_000_000)
+
+
+def campaign_of(sweep, store, **options):
+    return run_campaign(CampaignConfig(sweep, 0, 0, 1, store, **options), lambda _: None, make_pool=ThisProcess)
+
+
+def injection_of(spec, fault):
+    execution = Execution(spec.with_schedule([*spec.schedule, fault]))
+    execution.run_until(fault.begin_us + 1)
+    return [event for event in execution.recorder.events if isinstance(event, Injected)][-1]
+
+
+@pytest.mark.parametrize(
+    ("mode", "names"),
+    [
+        (
+            "kraft",
+            "quorum-leader controller partition-leader group-coordinator broker-restart reassignment voter-change",
+        ),
+        ("zk", "zookeeper-leader controller partition-leader group-coordinator broker-restart reassignment"),
+        pytest.param("migration", "takeover quorum-leader rollback", marks=pytest.mark.soak),
+    ],
+)
+def test_every_failover_of_a_mode_happens_and_any_prefix_has_them_all(mode, names):
+    sweep = FailoverSweep(replace(DEFAULT, mode=mode, seed=1))
+    assert [failover.name for failover in sweep.failovers] == names.split()
+    assert sweep.untested(len(sweep.cases)) is None
+    assert len({case.name for case in sweep.cases}) == len(sweep.cases)
+    assert {case.fault.kind for case in sweep.cases if case.fault} == set(swept_kinds("all", mode))
+    totals = Counter(case.failover.name for case in sweep.cases)
+    tenth = Counter(case.failover.name for case in sweep.cases[: len(sweep.cases) // 10])
+    assert all(abs(tenth[name] - total / 10) <= 3 for name, total in totals.items())
+
+
+def test_the_steps_are_the_messages_and_fsyncs_of_the_election(traced):
+    words = " | ".join(step.words for step in traced.steps)
+    for expected in ("sends VoteRequest", "sends BeginQuorumEpochRequest", "begins an fsync", "ends an fsync"):
+        assert expected in words
+    assert {"produce", "commit-offsets", "alter-config"} <= {operation.f for operation in traced.spec.operations}
+
+
+def test_the_seed_varies_the_timing(traced):
+    assert trace_failover(QUORUM_LEADER, replace(DEFAULT, seed=1)).steps[0].time_us != traced.steps[0].time_us
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+def test_a_fault_hits_its_message_even_if_no_list_has_that_type(monkeypatch, is_known):
+    if not is_known:
+        monkeypatch.setattr(tracing, "MESSAGES", {"kraft": ()})
+    failover = trace_failover(QUORUM_LEADER, DEFAULT)
+    steps = [step for step in failover.steps if "Vote" in step.words or "QuorumEpoch" in step.words]
+    assert steps
+    for step in steps[::4]:
+        assert (step.trigger.point == "sent:new") != is_known
+        hit = injection_of(failover.spec, Fault("hold-message", 1000, at_point=step.trigger, target="here", draws=1))
+        assert (hit.f, hit.time_us, hit.node) == ("hold-message", step.time_us, step.node)
+        assert f"sends {hit.message} to" in step.words
+
+
+def test_a_whole_sweep_is_valid_and_claims_no_proof(fencepost, one_step, tmp_path):
+    code, output, error = fencepost("campaign", "--sweep", "--faults", "kill,pause", "--jobs", 1, "--store", tmp_path)
+    assert code == 0, error
+    assert "3 cases at" in output
+    assert "0 did not run, 0 did not fire" in " ".join(output.split())
+    assert "no proof" in " ".join(output.split())
+
+
+def test_a_sweep_that_is_cut_short_is_unknown_and_can_be_resumed(one_step, tmp_path):
+    sweep = FailoverSweep(DEFAULT, "kill,pause")
+    cut = campaign_of(sweep, tmp_path, time_limit_s=1e-9)
+    assert (cut.verdict, cut.can_resume) == ("unknown", True)
+    assert cut.conclusion().gaps[0].message == "2 of the sweep's 3 cases did not run"
+    assert sweep.grid(cut).counts["not run"] == 2
+    resumed = run_campaign(replace(cut.config, time_limit_s=None), lambda _: None, make_pool=ThisProcess, resume=True)
+    assert (resumed.verdict, resumed.resumed, resumed.done) == ("valid", 1, 3)
+
+
+def test_a_case_whose_fault_does_not_fire_is_not_valid(one_step, tmp_path):
+    sweep = FailoverSweep(DEFAULT, "kill,pause")
+    case = sweep.cases[1]
+    sweep.cases[1] = case._replace(fault=replace(case.fault, at_point=replace(case.fault.at_point, count=10**6)))
+    campaign = campaign_of(sweep, tmp_path)
+    assert campaign.named[case.name].verdict == "unknown"
+    assert sweep.grid(campaign).counts == {"valid": 2, "invalid": 0, "unknown": 0, "not fired": 1, "not run": 0}
+
+
+def test_a_failover_that_does_not_happen_makes_the_sweep_unknown(monkeypatch, tmp_path):
+    harmless = QUORUM_LEADER._replace(cause=lambda _, times: [Fault("pause", 10, times.begin_us, target="broker")])
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (harmless,)})
+    campaign = campaign_of(FailoverSweep(DEFAULT), tmp_path)
+    assert campaign.verdict == "unknown"
+    assert "quorum-leader did not happen" in campaign.conclusion().gaps[0].message
+
+
+def test_a_failover_that_the_cluster_cannot_have_is_named(monkeypatch):
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": FAILOVERS["kraft"][::6]})
+    assert list(FailoverSweep(RunSpec(0)).left_out) == ["voter-change"]
+    sweep = FailoverSweep(RunSpec(0, shape=Shape(controllers=1)))
+    assert list(sweep.left_out) == ["quorum-leader", "voter-change"]
+
+
+@pytest.mark.skipif(not forking.CAN_FORK, reason="it needs fork")
+def test_a_forked_case_of_a_schedule_has_the_history_of_its_spec(scheduled, tmp_path):
+    sweep = FailoverSweep(scheduled)
+    assert [failover.title for failover in sweep.failovers] == ["The fault isolate at 1.758 s"]
+    config = CampaignConfig(sweep, 0, 0, 1, tmp_path)
+    for planned, case in islice(zip(sweep.cases, sweep.runnable(config), strict=True), 1, 4):
+        outcome = pickle.loads(pickle.dumps(case.perform))(config.store_policy)
+        whole = run(scheduled.with_schedule([*scheduled.schedule, planned.fault]))
+        assert (outcome.verdict, outcome.digest) == ("valid", whole.digest)
+
+
+def test_a_failure_of_a_forked_case_is_stored_as_an_ordinary_spec(scheduled, tmp_path):
+    sweep = FailoverSweep(replace(scheduled, bugs=("VOTE-NOT-FSYNCED",)), "power-loss")
+    sweep.cases = [case for case in sweep.cases if case.fault and case.fault.at_point.point == "sent:VoteResponse"]
+    [failure] = campaign_of(sweep, tmp_path, until_failure=True).found()
+    spec = stored_spec(tmp_path / failure.run_directory)
+    assert [fault.kind for fault in spec.schedule] == ["isolate", "power-loss"]
+    assert run(spec).digest == failure.digest
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("--runs", 3), "--runs: a sweep has its own cases"),
+        (("--branches", 3), "--branches: a sweep has its own cases"),
+        (("--faults", "flap"), "--faults 'flap': in this mode a sweep has kill, "),
+        (("--faults", "expire-session"), "in this mode a sweep has"),
+    ],
+)
+def test_a_sweep_refuses_options_that_it_cannot_follow(fencepost, tmp_path, arguments, words):
+    code, _, error = fencepost("campaign", "--sweep", "--store", tmp_path, *arguments)
+    assert code == 254
+    assert words in " ".join(error.split())
+
+
+def test_a_schedule_without_a_failover_is_refused(fencepost, tmp_path):
+    schedule = tmp_path / "calm.json"
+    schedule.write_text('[{"kind": "pause", "at": "1s", "duration": "1ms", "target": "broker"}]')
+    code, _, error = fencepost("campaign", "--sweep", "--schedule", schedule, "--duration", "2s", "--store", tmp_path)
+    assert code == 254
+    assert "no role moves in this schedule" in error
+
+
+@pytest.mark.soak
+def test_the_page_has_a_grid_that_leads_to_a_failing_case(fencepost, one_failover, tmp_path):
+    options = ("--bug", "VOTE-NOT-FSYNCED", "--faults", "power-loss", "--until-failure", "--no-shrink", "--jobs", 1)
+    code, output, _ = fencepost("campaign", "--sweep", *options, "--store", tmp_path, "--json")
+    result = json.loads(output)
+    assert (code, result["sweep"]["kinds"], result["sweep"]["counts"]["invalid"]) == (1, ["power-loss"], 1)
+    page = rewrite_campaign_page(tmp_path / result["summary"])
+    with tab(tmp_path / "profile") as browser:
+        for width in (1280, 400):
+            browser.open(page.as_uri(), width)
+            rows = browser.value("document.querySelectorAll('.swept th[scope=row]').length")
+            assert rows == len(result["sweep"]["failovers"][0]["steps"])
+            assert browser.overflow() == 0
+        browser.follow(".swept a.seed")
+        assert "INVALID" in browser.value("document.body.textContent")
