@@ -53,6 +53,8 @@ class Feature(Enum):
     LARGE_QUORUM = auto()
     #: Nodes return in another order than they left, slowly, or for a second time.
     UNEVEN_RETURNS = auto()
+    #: A partition is reassigned while its replicas stop one after the other.
+    MOVES_DURING_OUTAGE = auto()
 
 
 _IN_EVERY_MODE = {
@@ -65,6 +67,7 @@ _IN_EVERY_MODE = {
     Feature.CLOCK_LEAP: 12,
     Feature.OFFSET_EXPIRY: 8,
     Feature.LATE_REQUESTS: 6,
+    Feature.MOVES_DURING_OUTAGE: 10,
     Feature.LARGE_QUORUM: 6,
     Feature.UNEVEN_RETURNS: 8,
 }

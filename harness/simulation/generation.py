@@ -58,7 +58,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import GROUP_MESSAGES
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.registry import IN_LARGE_QUORUM, UNEVEN_RETURNS
+from fencepost.nemesis.generators.registry import IN_LARGE_QUORUM, MOVES_DURING_OUTAGE, UNEVEN_RETURNS
 from fencepost.nemesis.generators.selection import (
     ALL,
     generate_episodes,
@@ -83,7 +83,11 @@ _ASKED_TRANSACTIONS_FACTOR = 2
 _TARGETED_TRANSACTION_PARTITIONS = 3
 _LEAPS_US = (60_000_000, 3_600_000_000)
 _LEAP_SHORTFALL_US = 10_000_000
-_EPISODES = {Feature.LARGE_QUORUM: IN_LARGE_QUORUM, Feature.UNEVEN_RETURNS: UNEVEN_RETURNS}
+_EPISODES = {
+    Feature.MOVES_DURING_OUTAGE: MOVES_DURING_OUTAGE,
+    Feature.LARGE_QUORUM: IN_LARGE_QUORUM,
+    Feature.UNEVEN_RETURNS: UNEVEN_RETURNS,
+}
 #: The messages that only members with group.protocol=classic send and receive.
 _CLASSIC_MESSAGES = tuple(name for name in GROUP_MESSAGES if not name.startswith(("FindCoordinator", "Offset")))
 

@@ -135,9 +135,10 @@ BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "ELR-REMOVED-REPLICA",
         "kraft",
-        "A replica that a reassignment has removed stays an eligible leader replica. If the last member of the ISR "
-        "then crashes, the partition waits for that replica. If it is assigned again, it is elected with an empty "
-        "log, and all records are lost.",
+        "A replica that a reassignment has removed stays an eligible leader replica. That happens if the ISR is "
+        "below min.insync.replicas when the reassignment ends: with too few replicas or, from 4.3 on, while replicas "
+        "are down. If it is assigned again while the partition is offline, it is elected with an empty log, and all "
+        "records are lost.",
         "PartitionChangeBuilder.maybePopulateTargetElr and canElectLastKnownLeader",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (RemovedReplicaIsEligible,),
@@ -145,8 +146,8 @@ BUGS: tuple[KnownBug, ...] = (
         kafka_config=_ELR,
         releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
         condition=Condition.ELIGIBLE_LEADERS,
-        harm="a partition that is reassigned to fewer replicas than min.insync.replicas stays offline after a crash, "
-        "and loses its records if a removed replica is added again",
-        workaround="lower min.insync.replicas first",
+        harm="a partition that is moved while below min.insync.replicas can stay offline after a crash, and loses its "
+        "records if it is moved back while offline",
+        workaround="move only partitions that will have min.insync.replicas in sync, and never an offline one",
     ),
 )

@@ -166,7 +166,7 @@ class IgnoresRejectedSend(TransactionalProducer):
 _bug = partial(KnownBug, workload="transactions")
 _ATOMICITY, _ENDS, _HANGING = "TxnAtomicity", "TxnEventuallyEnds", "NoHangingTransaction"
 _SPURIOUS, _STABLE, _ONCE = "NoSpuriousFatalError", "StableOffsetFetch", "ExactlyOnceTransform"
-_STATE, _INDEX = "TxnStateMatchesLog", "IndexMatchesSource"
+_INDEX = "IndexMatchesSource"
 _VERSION_1 = ((TRANSACTION_VERSION, "1"),)
 _FEW_EPOCHS = (("fencepost.producer.epoch.max", "4"),)
 
@@ -359,7 +359,7 @@ BUGS: tuple[KnownBug, ...] = (
         "kraft",
         "A failover forgets the new producer id after the last epoch. The producer then gets a fatal error.",
         "PR apache/kafka#21828",
-        (_SPURIOUS, _STATE),
+        (_SPURIOUS,),
         (ForgetsRotation,),
         kafka_config=_FEW_EPOCHS,
         releases=Affected(first="4.0", fixed=("4.3.0",)),
@@ -371,7 +371,7 @@ BUGS: tuple[KnownBug, ...] = (
         "any",
         "A failover forgets a producer's last epoch. A retry of InitProducerId then fences its own sender.",
         "PR apache/kafka#22096",
-        (_SPURIOUS, _STATE),
+        (_SPURIOUS,),
         (ForgetsLastEpoch,),
         releases=Affected(first="2.5", read=("4.3.1",), is_reported=True),
         condition=Condition.TRANSACTIONS,

@@ -282,6 +282,8 @@ UNEVEN_RETURNS = (
     (Entry("slow-return", 1, returns.slow_return), groups.controller),
     (Entry("unclean-after-clean", 1, returns.unclean_after_clean), groups.replicas),
 )
+#: The further episode of a seed with moves during an outage.
+MOVES_DURING_OUTAGE = ((Entry("moves-during-outage", 1, returns.moves_during_outage), groups.replicas),)
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.producers, 9),

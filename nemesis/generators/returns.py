@@ -100,6 +100,21 @@ def unclean_after_clean(context: Context) -> list[Fault]:
     return [clean, away, fault_of(context, "power-loss", alone, hit_by(str(clean.name)), brief_us(context))]
 
 
+def moves_during_outage(context: Context) -> list[Fault]:
+    """Stop the replicas of a partition one after the other, and reassign it after most of these steps."""
+    rng, group, timeout_us = context.rng, context.group, context.timeout_us
+    faults: list[Fault] = []
+    for step, target in enumerate((group.follower, group.follower, group.leader)):
+        at_us = context.at_us + 2 * step * timeout_us
+        duration_us = rng.between(5 - 2 * step, 7 - 2 * step) * timeout_us + timeout_us // 2
+        spared = {"but": faults[0].name} if step == 1 else {}
+        faults.append(replace(stop_of(context.after(*faults), {**target, **spared}, duration_us), at_us=at_us))
+        if rng.chance(3, 4):
+            asked_us = at_us + rng.between(timeout_us // 4, timeout_us * 3 // 2)
+            faults.append(Fault("reassign-partition", 0, asked_us, partition=group.partition))
+    return faults
+
+
 def outlived_request(context: Context) -> list[Fault]:
     """Hold a request during two handovers, so that its sender or receiver may have its old role in a new epoch."""
     rng, group = context.rng, context.group

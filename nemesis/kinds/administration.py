@@ -49,7 +49,8 @@ class AdministrationKind(Kind):
 
 @kind
 class ReassignPartition(AdministrationKind):
-    """Reassigns `partition` to `replicas`, or else to the same number of random brokers.
+    """Reassigns `partition` to `replicas`, or else to the same number of random brokers. The operator tries other
+    brokers until the controller has answered.
 
     Stands for: an operator or Cruise Control moves load (kafka-reassign-partitions).
     """
@@ -65,12 +66,12 @@ class ReassignPartition(AdministrationKind):
     def operation(self, injection: Injection) -> Op | str:
         cluster, partition = injection.cluster, str(injection.fault.partition)
         if injection.fault.replicas is not None:
-            return Op("reassign", key=partition, replicas=list(injection.fault.replicas))
+            return Op("reassign", key=partition, replicas=list(injection.fault.replicas), retry=True)
         count = len(cluster.replicas_of(partition))
         if not count:
             return SkipReason.of("no running broker knows {partition}", partition=partition)
         replicas = injection.rng.shuffled(sorted(cluster.brokers))[:count]
-        return Op("reassign", key=partition, replicas=replicas)
+        return Op("reassign", key=partition, replicas=replicas, retry=True)
 
 
 @kind

@@ -14,7 +14,9 @@ starts at offset 9. The next follower that asks where epoch 3 ends would keep tw
 *GroupStateMatchesLog*, *TxnStateMatchesLog.* A coordinator can outlive its log, if that is deleted or its directory is
 wiped. Its state is counted as not checked until it loads the partition again.
 
-*TxnStateMatchesLog.* Example: the record of a decision lacks the next producer id, so a failover would forget that id.
+*TxnStateMatchesLog.* Example: the record of a transaction lacks a partition, so a failover would forget it. A
+producer's last epoch and its previous and next id count only if the release stores them. NoSpuriousFatalError shows
+their loss.
 
 *LogStateMatchesLog.* The producer state of a compacted log is counted as `not-observed`, because a replica may or may
 not remember the removed batches.

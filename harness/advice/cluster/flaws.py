@@ -8,6 +8,7 @@ from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.release_defaults import Release
 from fencepost.harness.simulation.spec import config_of
 from fencepost.model.bugs.affected import Condition
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.configuration.known import version_of
 
@@ -127,11 +128,20 @@ def exposures(release: Release, subjects: Sequence[AdviceSubject]) -> list[Expos
 
 
 def removed_replica_warning(release: Release, subjects: Sequence[AdviceSubject]) -> str | None:
-    """Warn of ELR-REMOVED-REPLICA if a partition has, or is moving to, fewer replicas than its minimum."""
-    states = [one for subject in subjects if _has_elr(subject) for one in (subject.state, subject.offsets_state) if one]
-    if not release.can_have_elr or all(state.assigned >= state.minimum for state in states):
+    """Warn of ELR-REMOVED-REPLICA if a reassignment can end while the ISR is below its minimum.
+
+    Before KAFKA-19975 that needs fewer replicas than the minimum. With that change, stopped replicas are enough.
+    """
+    with_elr = [subject for subject in subjects if release.can_have_elr and _has_elr(subject)]
+    states = [state for subject in with_elr for state in (subject.state, subject.offsets_state) if state]
+    if any(state.assigned < state.minimum for state in states):
+        partition = "will have fewer replicas than min.insync.replicas"
+    elif any(state.minimum > 1 for state in states) and not _awaits_every_replica(release):
+        partition = "is offline or below min.insync.replicas"
+    else:
         return None
-    return (
-        "never move a partition that will have fewer replicas than min.insync.replicas; "
-        "it can lose all its records (flaw ELR-REMOVED-REPLICA)"
-    )
+    return f"never move a partition that {partition}; it can lose all its records (flaw ELR-REMOVED-REPLICA)"
+
+
+def _awaits_every_replica(release: Release) -> bool:
+    return all_entries()["KAFKA-19975"].releases.includes(release.name)

@@ -28,7 +28,7 @@ _UNCHANGED = (
 _REPLICAS_FIRST = Precaution(
     "ELR-REMOVED-REPLICA",
     "add replicas before raising the minimum",
-    f"Add the replicas first. Never move a partition that will have fewer than {MIN_ISR}.",
+    f"Add the replicas first. Never move a partition that is offline, or will have fewer than {MIN_ISR} in sync.",
 )
 _WITH_LEADERS = Precaution(
     "ELR-CLEARED",

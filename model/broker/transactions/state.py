@@ -32,6 +32,10 @@ class TxnKey(NamedTuple):
         return escaped(self.transactional_id)
 
 
+#: The fields of a `TxnValue` that some releases keep only in memory (KAFKA-20310, KAFKA-20357).
+OPTIONAL_FIELDS = ("last_epoch", "previous_producer_id", "next_producer_id")
+
+
 class TxnValue(NamedTuple):
     """The value of a record in __transaction_state.
 

@@ -17,7 +17,14 @@ from typing import Any
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog
-from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnKey, TxnValue
+from fencepost.model.broker.transactions.state import (
+    DEAD,
+    OPTIONAL_FIELDS,
+    Transaction,
+    TransactionShard,
+    TxnKey,
+    TxnValue,
+)
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -285,7 +292,7 @@ class TransactionStateManager:
                 {
                     "what": "transactions",
                     "unsettled": [name for name, one in ids if not one.is_last_record],
-                    "rows": {f"transaction/{name}": str(one.value) for name, one in ids if one.is_last_record},
+                    "rows": {f"transaction/{name}": self._row(one.value) for name, one in ids if one.is_last_record},
                 },
             )
             self._observe(
@@ -297,6 +304,14 @@ class TransactionStateManager:
                     "source": {f"pending/{name}": True for name, one in ids if self.is_in_progress(one)},
                 },
             )
+
+    def _row(self, value: TxnValue) -> str:
+        """Return the state to compare with the log, without the optional fields that this release does not store.
+
+        Their loss shows only when a request needs one after a failover.
+        """
+        stored = self.stored(value)
+        return str(value._replace(**{name: getattr(stored, name) for name in OPTIONAL_FIELDS}))
 
     def is_in_progress(self, transaction: Transaction) -> bool:
         """Return whether some work will end the id's pending change. Otherwise that would block the id."""

@@ -32,6 +32,7 @@ _CONFIRMED = {
     "changed-minimum": ("4.4", "ELR-CLEARED", "EventuallyWriteAcked"),
     "removed-replica": ("4.4", "ELR-REMOVED-REPLICA", "EventuallyWriteAcked"),
     "returned-replica": ("4.4", "ELR-REMOVED-REPLICA", "NoAckedRecordLost"),
+    "moved-and-back": ("4.4", "ELR-REMOVED-REPLICA", "NoAckedRecordLost"),
     "raised-minimum": ("4.4", "ELR-RAISED-MINIMUM", "NoAckedRecordLost"),
     "changed-reassignment": ("3.9.1", "ZK-REASSIGNMENT-CHANGED", "EventuallyWriteAcked"),
     "late-metadata": ("3.9.1", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
@@ -67,6 +68,10 @@ def test_a_confirmed_schedule_fails_as_its_release_and_passes_repaired(fencepost
     assert code == 0
     assert f"fixes that Kafka {release}" in out
     assert "--as-released" in out
+
+
+def test_a_move_waits_for_stopped_replicas_before_4_3(fencepost: Command) -> None:
+    assert fencepost("run", "--schedule", "moved-and-back", "--kafka-version", "4.2.1")[0] == 0
 
 
 @pytest.mark.parametrize("cluster", ["4.0", "4.4 --topic-config min.insync.replicas=1"])

@@ -75,6 +75,7 @@ def test_every_example_says_what_it_is_about() -> None:
     assert set(examples()) == {
         "changed-minimum",
         "changed-reassignment",
+        "moved-and-back",
         "raised-minimum",
         "removed-replica",
         "returned-replica",

@@ -12,6 +12,7 @@ from fencepost.harness.simulation.features import Feature, features_of
 from fencepost.harness.simulation.generated_cluster import expires_offsets, with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 
 
@@ -115,3 +116,19 @@ def test_a_seed_with_uneven_returns_cuts_the_power_of_a_broker_that_it_has_shut_
     shut_down = {fault.name for fault in faults if fault.kind == "shutdown" and fault.name}
     assert faults[-1].kind == "power-loss"
     assert faults[-1].target["name"] in shut_down
+
+
+def test_default_seeds_get_a_partition_reassigned_while_a_broker_is_down():
+    seeds = (seed for seed in range(200) if Feature.MOVES_DURING_OUTAGE in features_of("kraft", seed))
+    specs = (RunSpec(seed, draws_cluster=True) for seed in seeds)
+    execution = Execution(next(spec for spec in specs if "all" in with_generated_cluster(spec).draw_from))
+    down, accepted = set(), []
+    execution.run_until(execution.phases.heal_us)
+    for event in execution.recorder.events:
+        if isinstance(event, ev.NodeStopped) and event.node in execution.header.brokers:
+            down.add(event.node)
+        elif isinstance(event, ev.NodeStarted):
+            down.discard(event.node)
+        elif isinstance(event, ev.Reassign) and event.type == "ok":
+            accepted.append(len(down))
+    assert max(accepted) >= 2

@@ -103,7 +103,7 @@ def test_a_first_line_that_asks_for_a_change_explains_exit_code_0(advise: Advise
 
 
 @pytest.mark.parametrize(
-    ("release", "replicas", "warns"), [("4.4", "1", True), ("4.4", "3", False), ("3.9", "1", False)]
+    ("release", "replicas", "warns"), [("4.4", "1", True), ("4.4", "3", True), ("4.2", "3", False), ("3.9", "1", False)]
 )
 def test_it_warns_of_eligible_replicas_that_are_removed(
     advise: Advise, release: str, replicas: str, warns: bool

@@ -227,6 +227,16 @@ def test_an_example_shows_a_flaw_of_a_release(tmp_path: Path, schedule: str) -> 
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("minimum", "rules"), [(2, {"NoAckedRecordLost"}), (1, set())])
+def test_a_replica_that_is_moved_away_and_back_is_elected_empty(tmp_path: Path, minimum: int, rules: set[str]) -> None:
+    """The control has a minimum of 1, at which no replica becomes eligible."""
+    cluster = ("--kafka-version=4.4.0", "--controllers=1", "--brokers=5", "--rate=10")
+    report = _run(tmp_path, "--schedule=moved-and-back", *cluster, f"--topic-config=min.insync.replicas={minimum}")
+    assert {violation["rule"] for violation in report["violations"]} == rules
+    assert report["verdict"] == ("invalid" if rules else "valid")
+
+
+@pytest.mark.conformance
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("schedule", "minimum"), [("returned-replica", 1), ("raised-minimum", 3)])
 def test_an_example_loses_nothing_if_the_minimum_was_changed_first(tmp_path: Path, schedule: str, minimum: int) -> None:
