@@ -108,7 +108,14 @@ class Header(_TypedObject):
     plugins: Sequence[Mapping[str, Any]] = ()
     #: At the end of the run, how often each method of their changes has run, by "Class.method".
     calls_of_changes: Mapping[str, int] = _NOTHING
-    #: The rules of timing and recovery that those changes break on purpose.
+    #: The same for their answers that differed from Kafka's, for the methods that can be compared. None in earlier
+    #: releases.
+    different_answers: Mapping[str, int] | None = None
+    #: The changes without a different answer, without each of which the run has another history.
+    history_changed_by: Sequence[str] = ()
+    #: [kind, message] of each reason against VALID that extra runs with the plugins have found.
+    plugin_gaps: Sequence[Sequence[str]] = ()
+    #: The rules that those changes break on purpose.
     waived_rules: Sequence[str] = ()
     #: For each of their faults, the positions in the schedule of the parts of each occurrence.
     plugin_faults: Mapping[str, Sequence[Sequence[int]]] = _NOTHING

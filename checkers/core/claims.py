@@ -37,7 +37,7 @@ class ClaimKind(StrEnum):
     CLIENT_LIBRARY = "client-library"
     CONSISTENCY = "consistency"
     USER_RULE = "user-rule"
-    #: A method of a plugin's change has run, or a plugin's fault was injected.
+    #: A plugin's change has made a difference, or a plugin's fault was injected.
     CHANGE = "change"
     PLUGIN_FAULT = "plugin-fault"
     FAULT = "fault"
@@ -109,6 +109,8 @@ class Count(StrEnum):
     #: The input records of a pipeline, or the faults that were injected.
     RECORDS = "records"
     INJECTED = "injected"
+    #: How often a method of a plugin's change has run.
+    CALLS = "calls"
     #: The runs at whose end no controller could change the metadata.
     ENDS_WITHOUT_CONTROLLER = "ends_without_controller"
     #: The consumers of an application that have no output to check.

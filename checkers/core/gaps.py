@@ -51,6 +51,8 @@ class GapKind(StrEnum):
     PLUGIN_FAILED = "plugin-failed"
     #: A case of COMMAND_FAILED: with a plugin, the same spec has given two histories.
     NOT_DETERMINISTIC = "not-deterministic"
+    #: A case of NOT_CHECKED: a plugin's nodes share state, or a repair that Kafka lacks has stopped its change.
+    UNREALISTIC_CHANGE = "unrealistic-change"
 
     @property
     def reported(self) -> "GapKind":
@@ -61,6 +63,7 @@ class GapKind(StrEnum):
 _CASES = {
     GapKind.PLUGIN_FAILED: GapKind.COMMAND_FAILED,
     GapKind.NOT_DETERMINISTIC: GapKind.COMMAND_FAILED,
+    GapKind.UNREALISTIC_CHANGE: GapKind.NOT_CHECKED,
     GapKind.LATE_CLUSTER: GapKind.ENVIRONMENT,
     GapKind.WORKER_DIED: GapKind.CRASH,
     GapKind.UNSETTLED: GapKind.NOT_CHECKED,

@@ -1,18 +1,23 @@
-"""The claims that a plugin was tested: its changes have run, and its faults were injected.
+"""The claims that a plugin was tested: its changes have made a difference, and its faults were injected.
 
 A rare decision is reached in few runs. So a run of a series waives these claims, and the series as a whole must settle
-them. A change has a claim for each of its methods, and has run if one of them has.
+them. A change has a claim for each of its methods, which counts the answers that differed from Kafka's. If no answer
+did but the history does, it has one more claim, under its own name. It was tested if one of its claims has held.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterable
 
-from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.claims import Claim, ClaimKind, Count, checks_by_rule
 from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
 
-_NOT_CALLED = "not-called"
+_NOT_CALLED, _NO_DIFFERENCE = "not-called", "no-difference"
+#: The reason under which the policy tolerates a finding of a waived rule.
+WAIVED = "waived-by-plugin"
 
 
 def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
@@ -20,21 +25,35 @@ def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
 
     injected: the positions in the schedule of the faults that were injected.
     """
-    claims = [Claim(ClaimKind.CHANGE, method, confirmed=calls) for method, calls in header.calls_of_changes.items()]
+    claims = _change_claims(header)
     for name, occurrences in header.plugin_faults.items():
         whole = [parts for parts in occurrences if all(part in injected for part in parts)]
         claims.append(Claim(ClaimKind.PLUGIN_FAULT, name, confirmed=len(whole)))
     for claim in claims:
         if not claim.confirmed:
-            claim.waive(_NOT_CALLED if claim.kind == ClaimKind.CHANGE else NOT_INJECTED)
+            of_change = _NO_DIFFERENCE if claim.counts[Count.CALLS] else _NOT_CALLED
+            claim.waive(of_change if claim.kind == ClaimKind.CHANGE else NOT_INJECTED)
     if not header.is_one_of_many:
         leave_untested_open(claims)
-    return claims
+    gaps = [Gap(GapKind(kind), message) for kind, message in header.plugin_gaps]
+    if header.calls_of_changes and header.different_answers is None:
+        gaps.append(Gap(GapKind.NOT_CHECKED, "the run was stored without a comparison with Kafka; run it again"))
+    return [*claims, Claim(ClaimKind.COMPLETE_RUN, gaps=gaps)] if gaps else claims
 
 
-def plugin_gaps(claims: Iterable[Claim]) -> dict[str, Gap | None]:
+def _change_claims(header: Header) -> list[Claim]:
+    different = header.different_answers or {}
+    claims = [
+        Claim(ClaimKind.CHANGE, method, confirmed=different.get(method, 0), counts=Counter({Count.CALLS: calls}))
+        for method, calls in header.calls_of_changes.items()
+    ]
+    return claims + [Claim(ClaimKind.CHANGE, change, confirmed=1) for change in header.history_changed_by]
+
+
+def plugin_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
     """Return for each change and each fault of a plugin why it was not tested, or None if it was."""
     gaps: dict[str, Gap | None] = {}
+    have_run = {_tested_by(claim) for claim in claims if claim.counts[Count.CALLS]}
     for claim in claims:
         if (name := _tested_by(claim)) is None:
             continue
@@ -42,7 +61,8 @@ def plugin_gaps(claims: Iterable[Claim]) -> dict[str, Gap | None]:
             gaps[name] = None
         elif claim.kind == ClaimKind.CHANGE:
             advice = "use a mode, faults and a workload that reach it"
-            gaps.setdefault(name, Gap(GapKind.NOT_CHECKED, f"{name} never ran, so it was not tested; {advice}"))
+            idle = "never decided differently from Kafka" if name in have_run else "never ran"
+            gaps.setdefault(name, Gap(GapKind.NOT_CHECKED, f"{name} {idle}, so it was not tested; {advice}"))
         else:
             advice = "check that their targets exist, and that they begin before the faults end"
             gaps[name] = Gap(GapKind.FAULT_MISSED, f"{name} was never injected with all its parts; {advice}")
@@ -50,7 +70,7 @@ def plugin_gaps(claims: Iterable[Claim]) -> dict[str, Gap | None]:
 
 
 def leave_untested_open(claims: Collection[Claim]) -> list[Gap]:
-    """Leave the claims open of each change that never ran, and of each fault that never happened. Return the gaps."""
+    """Leave the claims open of each change without effect, and of each fault that never happened. Return the gaps."""
     gaps = plugin_gaps(claims)
     for claim in claims:
         if gap := gaps.get(_tested_by(claim) or ""):
@@ -59,13 +79,29 @@ def leave_untested_open(claims: Collection[Claim]) -> list[Gap]:
 
 
 def plugin_lines(claims: Iterable[Claim]) -> list[str]:
-    """Return how often each method of a change has run, and how often each fault of a plugin was injected."""
-    verbs = {ClaimKind.CHANGE: "ran", ClaimKind.PLUGIN_FAULT: "was injected"}
-    return [
-        f"{claim.subject} {verbs[claim.kind]} {count(claim.confirmed, 'time')}"
-        for claim in claims
-        if claim.kind in verbs
-    ]
+    """Return what each method of a change has done, and how often each fault of a plugin was injected."""
+    lines = []
+    for claim in claims:
+        times = count(claim.confirmed, "time")
+        if claim.kind == ClaimKind.PLUGIN_FAULT:
+            lines.append(f"{claim.subject} was injected {times}")
+        elif claim.kind == ClaimKind.CHANGE and "." not in claim.subject:
+            lines.append(f"{claim.subject} changed the history of {count(claim.confirmed, 'run')}")
+        elif claim.kind == ClaimKind.CHANGE:
+            different = f", and differed from Kafka in {claim.confirmed:,}" if claim.confirmed else ""
+            lines.append(f"{claim.subject} ran {count(claim.counts[Count.CALLS], 'time')}{different}")
+    return lines
+
+
+def can_be_waived(rule: Rule, claim: ClaimKind) -> bool:
+    """Return whether a change may waive a rule of this claim: any mechanism, and any rule of timing or recovery."""
+    return rule.kind is MECHANISM or claim is ClaimKind.RECOVERY
+
+
+def waived_words(claims: Iterable[Claim]) -> str:
+    """Return what a headline adds for the rules that a change has broken and waives, or nothing."""
+    rules = sorted(rule for rule, checks in checks_by_rule(claims).items() if checks.tolerated[WAIVED])
+    return f"; broken and waived: {', '.join(rules)}" if rules else ""
 
 
 def change_words(name: str) -> str:

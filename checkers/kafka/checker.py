@@ -14,6 +14,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Cl
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import Assumption, Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, SUSPENDED, Cause, Reason
@@ -179,7 +180,7 @@ class BaseChecker(EventRouter):
             self.withdraw(rule, SUSPENDED)
             return SUSPENDED
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
-        is_waived = claim == ClaimKind.RECOVERY and rule.name in self.header.waived_rules
+        is_waived = rule.name in self.header.waived_rules and can_be_waived(rule, claim)
         finding = Finding(
             cause, assumes, events, basis, is_on_one_branch, is_waived, rule=rule.name, key=key or event.key
         )

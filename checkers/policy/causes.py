@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.checkers.core.plugin_claims import WAIVED
 from fencepost.histories.text import flags
 
 
@@ -181,9 +182,9 @@ AFTER_FINAL_READ = Reason(
     "after-final-read", "it came after the final read", "The write was acknowledged after the final read had begun."
 )
 WAIVED_BY_PLUGIN = Reason(
-    "waived-by-plugin",
+    WAIVED,
     "your plugin waives the rule",
-    "A plugin's change breaks this rule of timing or recovery on purpose, and names it in `waives`.",
+    "A plugin's change breaks this mechanism or rule of recovery on purpose, and names it in `waives`.",
     is_by_design=True,
 )
 SUSPENDED = Reason(

@@ -28,7 +28,7 @@ class Finding(NamedTuple):
     events: the indexes of those that show it.
     basis: the logs and clocks that it rests on.
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
-    is_waived: its rule is one of timing or recovery, and a plugin's change breaks it on purpose.
+    is_waived: its rule can be waived, and a plugin's change breaks it on purpose.
     rule, key: the name of its rule, and the partition or other object that it is about.
     """
 
@@ -90,7 +90,7 @@ def _known_reason(policy: Policy, finding: Finding, decision: Decision) -> Decis
 
 
 def _waived_rule(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """A finding is expected if a plugin's change waives its rule. Only rules of timing and recovery can be waived."""
+    """A finding is expected if a plugin's change waives its rule."""
     return Decision(WAIVED_BY_PLUGIN) if finding.is_waived and decision.reason is None else None
 
 

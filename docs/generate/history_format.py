@@ -33,7 +33,9 @@ _HEADER = """\
 - `consumer_config`: the properties of consumers before Kafka 0.9.
 - `producer_properties`: `acks`, if configured.
 - `transactions`: true if clients use them.
-- `plugins`: the `file`, `digest` and `changes` of each plugin. `calls_of_changes` counts the calls of their methods.
+- `plugins`: the `file`, `digest` and `changes` of each plugin. `calls_of_changes` counts the calls of their methods,
+  and `different_answers` those that differed from Kafka. `history_changed_by` has the other changes that made a
+  difference, and `plugin_gaps` what the extra runs have found against VALID.
   `plugin_faults` has the positions of their faults' parts. With `is_one_of_many`, another run may test these.
   `waived_rules` are those that the changes break on purpose.
 - `user_rules`: the `name`, `statement`, `file` and `digest` of each rule of the user, as in the spec.

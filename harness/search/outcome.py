@@ -13,6 +13,8 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.results.analysis.baseline.comparison import Figures
+from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -53,6 +55,7 @@ class SeedOutcome:
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
     private: like `extra`, but not written to the journal, because it may hold the user's records.
+    figures: with a plugin's change, the measures of its baseline and of its own run.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
@@ -85,6 +88,7 @@ class SeedOutcome:
     branch: "RunResult | None" = None
     case: str | None = None
     private: dict[str, Any] | None = None
+    figures: Figures = field(default_factory=dict)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -141,6 +145,8 @@ class SeedOutcome:
         }
         data = _fields(self)
         del data["text"], data["private"]
+        if not self.figures:
+            del data["figures"]
         return {
             **data,
             "violations": [violation.to_data() for violation in self.violations],
@@ -174,6 +180,7 @@ class SeedOutcome:
             "away": away,
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),
             "refusals": Counter(data.get("refusals", {})),
+            "figures": {Measure(name): tuple(both) for name, both in data.get("figures", {}).items()},
             "states": tuple(data["states"]),
             "notes": list(map(note_from_data, data.get("notes", ()))),
             "details": list(map(_detail, data.get("details", ()))),

@@ -19,6 +19,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.text.words import joined
@@ -185,6 +186,7 @@ class Campaign:
     series: the claims and verdicts of all seeds.
     losses_by_design: reason -> their number.
     coverage, downtime, branches, refusals: sums over all seeds. `refusals` are those of fencing checks.
+    comparison: with a plugin's change, the seeds beside their baselines.
     common_notes: the notes that every seed has. Notes that differ only in the numbers in their text count as equal.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
@@ -214,6 +216,7 @@ class Campaign:
         self.announcements: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.downtime = Coverage(), OutageStats()
+        self.comparison = Comparison()
         self.failing = Counter[str]()
         self.runs_by_cause = Counter[tuple[str, ...]]()
         self.first_by_cause: dict[tuple[str, ...], SeedOutcome] = {}
@@ -240,6 +243,7 @@ class Campaign:
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
         self.downtime.add(outcome.away)
+        self.comparison.add(outcome.seed, outcome.figures)
         self.branches.add(outcome.branches)
         self.refusals.update(outcome.refusals)
         self.cpu_seconds += outcome.cpu_seconds

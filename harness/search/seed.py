@@ -15,6 +15,7 @@ import time
 from dataclasses import replace
 
 from fencepost.harness.results.report.writing import report_failure
+from fencepost.harness.results.runs.plugin_checks import SEEDS_PER_REPETITION
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.runs.run_report import report, store_run
@@ -37,7 +38,7 @@ def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branche
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
         tracer = Tracer(run.execution) if branches else None
-        result = run.result()
+        result = run.result(repeats=(seed - config.first) % SEEDS_PER_REPETITION == 0)
         name_flaws(result)
         outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
@@ -66,6 +67,7 @@ def cpu_seconds() -> float:
 def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
+    outcome.figures = result.figures
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)

@@ -21,8 +21,14 @@ from fencepost.harness.simulation.generation import complete as complete
 from fencepost.harness.simulation.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.simulation.operations.reading import workload_in_header
 from fencepost.harness.simulation.own_workload import with_own_operations
-from fencepost.harness.simulation.plugin_use import PluginTargets, check_plugins, plugins_in_header
-from fencepost.harness.simulation.plugins.plugin import changes_in, running
+from fencepost.harness.simulation.plugin_use import (
+    PluginTargets,
+    check_plugins,
+    plugins_in_header,
+    watch_shared_state,
+    with_changes,
+)
+from fencepost.harness.simulation.plugins.plugin import running
 from fencepost.harness.simulation.procedures.nemesis import RunNemesis
 from fencepost.harness.simulation.procedures.progress import ProcedureProgress
 from fencepost.harness.simulation.procedures.setup import node_config, procedure_in_header, slowest_recovery_us
@@ -89,7 +95,7 @@ def make_cluster(
     acts: if set, it counts how often each patch of a bug acts.
     """
     composer = composer_with(spec.bugs, spec.mode, spec.flaws or (), exact_release(spec)).counting(refusals, acts)
-    composer = composer.with_changes(changes_in(spec.plugins), {})
+    composer = with_changes(composer, spec.plugins)
     world = latencies(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
@@ -165,7 +171,8 @@ class Execution:
         self.injector = Injector(self.cluster, faults, self._fault_stream, PluginTargets(spec.plugins, self.cluster))
         check_plugins(spec.plugins, faults)
         if spec.plugins:
-            self.header.update(plugins_in_header(spec, faults, self.cluster.calls_of_changes, is_one_of_many))
+            self.header.update(plugins_in_header(spec, faults, self.cluster.composer.activity, is_one_of_many))
+            watch_shared_state(spec.plugins, self.recorder)
         with self._running_plugins():
             self.cluster.start()
         self.injector.start()

@@ -1,17 +1,29 @@
 """Connects a spec's plugins to its run: generates their faults, asks their targets, and finds what is never used."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from fencepost.harness.simulation.plugins.attributes import assigned_private_attributes
 from fencepost.harness.simulation.plugins.faults import parts_of, python_name, selected_faults
-from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, functions_in, plugin_options, waived_rules
-from fencepost.harness.simulation.spec import WORKLOADS, RunSpec, plugin_info
+from fencepost.harness.simulation.plugins.plugin import (
+    Plugin,
+    change_names,
+    changes_in,
+    functions_in,
+    plugin_options,
+    waived_rules,
+)
+from fencepost.harness.simulation.spec import SHORTCUTS, WORKLOADS, RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_generated
 from fencepost.histories.errors import InputError, PluginError
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.recorder import Recorder
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.kernel.change_activity import ChangeActivity
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -23,6 +35,7 @@ from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
 #: How often a generated schedule has each fault of a plugin: at least and at most.
 _OCCURRENCES = (2, 4)
+_EVENTS_BETWEEN_SAMPLES = 64
 _TAKEN_NAMES = {"fault": (*KINDS, *MIXES, CATASTROPHIC), "target": tuple(ROLES), "workload": WORKLOADS}
 
 
@@ -88,11 +101,13 @@ class PluginTargets:
         return sorted(set(nodes))
 
 
-def plugins_in_header(given: RunSpec, schedule: Sequence[Fault], calls: dict[str, int], is_one_of_many: bool) -> Header:
+def plugins_in_header(
+    given: RunSpec, schedule: Sequence[Fault], activity: ChangeActivity, is_one_of_many: bool
+) -> Header:
     """Return the header fields from which the checkers see whether the plugins were tested.
 
     given: the spec before its faults were generated.
-    calls: the running count of the changes' calls.
+    activity: the header gets its running counts.
     """
     selected = selected_faults(given.draw_from, given.plugins) if given.faults is None else []
     occurrences: dict[str, dict[str, list[int]]] = {name: {} for name in selected}
@@ -101,24 +116,63 @@ def plugins_in_header(given: RunSpec, schedule: Sequence[Fault], calls: dict[str
             occurrences.setdefault(fault.plugin_fault, {}).setdefault(fault.part_of, []).append(index)
     return Header(
         plugins=[plugin.to_data() for plugin in given.plugins],
-        calls_of_changes=calls,
+        calls_of_changes=activity.calls,
+        different_answers=activity.differences,
         waived_rules=waived_rules(given.plugins),
         plugin_faults={name: list(parts.values()) for name, parts in occurrences.items()},
         is_one_of_many=is_one_of_many,
     )
 
 
-def without_changes(spec: RunSpec) -> RunSpec:
-    """Return the spec on Fencepost's own model. The plugins keep their rules and targets."""
-    return replace(spec, plugins=tuple(replace(plugin, changes=()) for plugin in spec.plugins))
+def with_changes(composer: Composer, plugins: Sequence[Plugin]) -> Composer:
+    """Return a composer that also mixes in the plugins' changes."""
+    changes = changes_in(plugins)
+    if not changes:
+        return composer
+    from fencepost.harness.simulation.plugins.decisions import comparable_overrides
+
+    return composer.with_changes(changes, comparable_overrides(changes))
 
 
-def private_notes(plugins: Iterable[Plugin]) -> list[str]:
-    """Return a note on each override that is not among the stable decisions."""
-    return [
+def without_changes(spec: RunSpec, names: Collection[str] | None = None) -> RunSpec:
+    """Return the spec without these changes; by default its baseline, without any.
+
+    The plugins keep their rules and targets, and the shortcuts stay off.
+    """
+    names = change_names(spec.plugins) if names is None else names
+    plugins = [replace(one, changes=tuple(name for name in one.changes if name not in names)) for one in spec.plugins]
+    return replace(spec, plugins=tuple(plugins), properties={**spec.properties, SHORTCUTS: "false"})
+
+
+def watch_shared_state(plugins: Sequence[Plugin], recorder: Recorder) -> None:
+    """Look at the changes' modules and classes during the run too, because an entry there may be gone at its end."""
+    states = [plugin.contents.state for plugin in plugins if plugin.changes]
+
+    def sample(event: Event) -> None:
+        if event.index % _EVENTS_BETWEEN_SAMPLES == 0:
+            for state in states:
+                state.check()
+
+    if states:
+        recorder.subscribe(sample)
+
+
+def private_notes(plugins: Sequence[Plugin]) -> list[str]:
+    """Return a note on each override that is not among the stable decisions, and on each use of a private attribute."""
+    return attribute_notes(plugins) + [
         f"{plugin.file}: {method} overrides a private method, which a later version may change or remove"
         for plugin in plugins
         for method in plugin.contents.private_overrides
+    ]
+
+
+def attribute_notes(plugins: Iterable[Plugin]) -> list[str]:
+    """Return a note on each private attribute of the model to which a change assigns."""
+    return [
+        f"{plugin.file}: {attribute} is a private attribute of the model; if you mean your own, rename it"
+        for plugin in plugins
+        for change in changes_in([plugin])
+        for attribute in assigned_private_attributes(change)
     ]
 
 

@@ -18,7 +18,7 @@ from fencepost.harness.simulation.operations.kinds import OF_SHARE_GROUPS, TRANS
 from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
-from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, plugin_options, with_given
+from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
 from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_groups
 from fencepost.harness.simulation.stored_list import StoredList
 from fencepost.histories.errors import InputError
@@ -58,6 +58,7 @@ VERSION = 1
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
+SHORTCUTS = "fencepost.shortcuts"
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
@@ -345,6 +346,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
         )
     if spec.mode in ON_ZOOKEEPER:
         servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
+    if change_names(spec.plugins):
+        servers[SHORTCUTS] = "false"  # a change can read the state that a shortcut updates late
     config = effective_config(
         spec.profile,
         servers,

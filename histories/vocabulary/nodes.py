@@ -39,6 +39,20 @@ class NodeResumed(Observation, f="node-resumed", section=Section.PROCESSES):
     """A process resumed."""
 
 
+class ChangeDecided(Observation, f="change-decided", section=Section.PROCESSES, key="partition or group"):
+    """A plugin's change gave another answer than Kafka's method, in the same state. No rule reads it.
+
+    `method` is "Class.method", and `line` its place, such as "change.py:5". `answer`, `kafka` and those `arguments`
+    that are numbers or names are texts.
+    """
+
+    method: str
+    line: str
+    arguments: Sequence[str]
+    answer: str
+    kafka: str
+
+
 class RequestUnanswered(Observation, f="request-unanswered", section=Section.PROCESSES):
     """At the end, the process still owes a response."""
 

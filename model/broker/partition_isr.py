@@ -25,6 +25,8 @@ UNKNOWN_EPOCH = -1
 class PartitionIsr(PartitionCore):
     """Proposes ISR changes and advances the high watermark."""
 
+    RECORDED_ATTRIBUTES = ("high_watermark", "isr")
+
     def complete_waiting(self) -> None:
         """Answer every produce that the high watermark has passed."""
         raise NotImplementedError
@@ -69,7 +71,13 @@ class PartitionIsr(PartitionCore):
             if member != self._node.node_id and member in self.followers and self.is_lagging(self.followers[member])
         ]
         if late:
-            self._propose(tuple(member for member in self.isr if member not in late), self.isr)
+            isr = tuple(self.isr_without(late))
+            if isr != self.isr:
+                self._propose(isr, self.isr)
+
+    def isr_without(self, lagging: list[int]) -> tuple[int, ...]:
+        """Return the ISR to propose when these members lag. The present ISR proposes nothing."""
+        return tuple(member for member in self.isr if member not in lagging)
 
     def is_lagging(self, follower: FollowerState) -> bool:
         """Return whether a member must leave the ISR, because it has not caught up for replica.lag.time.max.ms."""
@@ -206,18 +214,35 @@ class PartitionIsr(PartitionCore):
                     return
         if self.has_enough_replicas():
             self.high_watermark = candidate
-            value = {
-                "topic_id": self.topic_id,
-                "high_watermark": candidate,
-                "role": LEADER,
-                "isr": list(self.isr),
-                "maximal_isr": list(self.maximal_isr),
-                "min_isr": self.effective_min_isr(),
-            }
+            self._announce_high_watermark()
+
+    def _announce_high_watermark(self) -> None:
+        """Record a leader's new high watermark, and answer the requests that wait for it."""
+        value = {
+            "topic_id": self.topic_id,
+            "high_watermark": self.high_watermark,
+            "role": LEADER,
+            "isr": list(self.isr),
+            "maximal_isr": list(self.maximal_isr),
+            "min_isr": self.effective_min_isr(),
+        }
+        self._observe("high-watermark", value, leader_epoch=self.leader_epoch)
+        self._node.at_point("broker.high-watermark")
+        self.complete_waiting()
+        self._manager.on_high_watermark(self)
+
+    def record_assignment(self, name: str) -> None:
+        if name == "isr":
+            if self.role == LEADER:
+                self.observe_isr("metadata")
+        elif self.role == LEADER:
+            self._announce_high_watermark()
+        else:
+            value = {"topic_id": self.topic_id, "high_watermark": self.high_watermark, "role": FOLLOWER}
             self._observe("high-watermark", value, leader_epoch=self.leader_epoch)
-            self._node.at_point("broker.high-watermark")
-            self.complete_waiting()
-            self._manager.on_high_watermark(self)
+
+    def subject_of(self, arguments: tuple[object, ...]) -> str:
+        return self.name
 
     def recheck_high_watermark(self) -> None:
         """Recheck the high watermark periodically, because a follower that was about to join may have stopped.

@@ -26,6 +26,7 @@ from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.broker.tiered.manager import RemoteLogManager
 from fencepost.model.broker.verification import TransactionVerifier
 from fencepost.model.configuration.modelled import NEVER, KafkaConfig
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage, PartitionRegistration
@@ -44,7 +45,7 @@ class PartitionListener(Protocol):
         """The replica's high watermark changed, as leader or as follower in that epoch."""
 
 
-class ReplicaManager(HostedPartitions):
+class ReplicaManager(HostedPartitions, Component):
     """The replicas of one broker."""
 
     def __init__(

@@ -28,7 +28,7 @@ from fencepost.model.protocol.consumer_group import (
     TopicIdPartition,
 )
 from fencepost.model.protocol.data import FetchResponse
-from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition
+from fencepost.model.protocol.group import TopicPartition
 
 
 class HeldUpdatedPerSet(ConsumerGroups):
@@ -91,7 +91,7 @@ class LateHeartbeatsAccepted(ConsumerGroups):
 class LateCommitsAccepted(ConsumerGroups):
     """A commit with the member's epoch passes, whatever its partitions."""
 
-    def commits_unheld(self, request: OffsetCommitRequest, since: list[int | None]) -> bool:
+    def commits_unheld(self, since: list[int | None]) -> bool:
         return False
 
 

@@ -29,6 +29,8 @@ from fencepost.model.metadata.placement import Placement
 
 #: The observations that only a run with an operator's steps makes.
 OF_PROCEDURES = ("node-configured", "stop-requested", "disk-formatted", "disk-copied", "disk-restored")
+#: The observations that only a run with a plugin's change has.
+OF_CHANGES = ("change-decided",)
 
 
 class ClusterSetup(NamedTuple):
@@ -63,8 +65,6 @@ class SimulatedCluster(DiskFaults):
         self.shape = shape
         self.config = config
         self.composer = composer
-        #: How often each method of a plugin's change has run, by "Class.method".
-        self.calls_of_changes = composer.calls
         self.simulation = Simulation(seed, latencies, recorder, config.takes_shortcuts)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
@@ -406,7 +406,7 @@ class SimulatedCluster(DiskFaults):
         return sorted(
             name
             for name in OBSERVATIONS
-            if name not in (*cls.ABSENT_OBSERVATIONS, *OF_PROCEDURES) and not name.startswith("app-")
+            if name not in (*cls.ABSENT_OBSERVATIONS, *OF_PROCEDURES, *OF_CHANGES) and not name.startswith("app-")
         )
 
     def header(self) -> Header:

@@ -66,7 +66,7 @@ class PartitionChangeBuilder:
         self._update_eligible_leaders()
         leader, isr, recovery_state = self._elect()
         unclean = isr is not None
-        if leader == NO_LEADER_CHANGE and not contains_all(self.target_replicas, before.replicas):
+        if leader == NO_LEADER_CHANGE and self._removal_raises_epoch():
             leader = before.leader
         elr = self._target_elr if self._elr_enabled and not unclean else ()
         if isr is None and self.target_isr != before.isr and (self.target_isr or self._elr_enabled):
@@ -88,6 +88,10 @@ class PartitionChangeBuilder:
             self._last_known_leader(leader, isr),
         )
         return None if _is_no_op(record) else record
+
+    def _removal_raises_epoch(self) -> bool:
+        removed = tuple(replica for replica in self._partition.replicas if replica not in self.target_replicas)
+        return bool(removed) and self._leaders.must_raise_epoch(f"{self._topic}-{self._index}", removed)
 
     def must_raise_epoch_for_shrink(self, isr: tuple[int, ...]) -> bool:
         """Return whether a replica leaves the ISR during a migration."""
@@ -139,7 +143,9 @@ class PartitionChangeBuilder:
         others = [] if self.election == PREFERRED else list(filter(self._is_valid_new_leader, live))
         candidates = () if first == NO_LEADER else tuple(dict.fromkeys((first, *others)))
         name = f"{self._topic}-{self._index}"
-        leader = self._leaders.elect(Election(name, current, replicas, self.target_isr, live, candidates))
+        leader = self._leaders.elect(
+            Election(name, current, replicas, self.target_isr, live, candidates, self._target_elr)
+        )
         if leader is None:
             return current if self._is_valid_new_leader(current) else NO_LEADER, False
         if leader == first:

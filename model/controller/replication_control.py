@@ -8,6 +8,7 @@ replace the sender as leader. The record is then written, and the sender gets NE
 Not modelled: the limit of 1,000 elections in one periodic round.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.controller.configuration_control import ConfigurationControl
@@ -277,7 +278,15 @@ class ReplicationControl(Component):
         keys = [key for key in self.partitions_without_leader() if self._may_elect_uncleanly(key)]
         return Result(self._elect_each(keys, UNCLEAN), response=False)
 
-    def _elect_each(self, keys: list[PartitionKey], election: str) -> list[Any]:
+    def elect_missing_leaders(self) -> Result:
+        """Try again to elect a leader for each partition without one. Only a plugin's change asks for this."""
+        return Result(self._elect_each(self.partitions_without_leader(), None))
+
+    def on_elect_again(self, callback: Callable[[], None]) -> None:
+        """Set what `LeaderElection.elect_again` calls."""
+        self._leaders.on_elect_again = callback
+
+    def _elect_each(self, keys: list[PartitionKey], election: str | None) -> list[Any]:
         acceptable = self._active_brokers()
         built = [self._builder(key, acceptable, election).build() for key in keys]
         return [record for record in built if record is not None]

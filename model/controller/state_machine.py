@@ -79,6 +79,7 @@ class ControllerStateMachine:
         self.cluster = composer(ClusterControl)(node, config, self.image, self.configuration, self.replication)
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self.image, self._task_is_due)
         self.queue = EventQueue(node)
+        self.replication.on_elect_again(self._elect_again)
         self._deferred: deque[Deferred] = deque()
         self.is_active, self.controller_epoch = False, NOT_ACTIVE
         self.next_write_offset = -1
@@ -215,6 +216,9 @@ class ControllerStateMachine:
             value = {"base_offset": base_offset, "end_offset": end_offset, "records": real}
             self._node.observe("metadata-write", value=value, controller_epoch=self.controller_epoch)
             self._node.at_point("controller.appended")
+
+    def _elect_again(self) -> None:
+        self.queue.append(self._write, AdminResponse, None, self.replication.elect_missing_leaders)
 
     def _task_is_due(self, task: PeriodicTask) -> None:
         self.queue.append(self._run_task, task, self.controller_epoch)

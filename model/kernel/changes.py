@@ -1,13 +1,13 @@
-"""Inspects a plugin's changes of the model, and counts their calls.
+"""Inspects a plugin's changes of the model.
 
 A change is a subclass of a component, as a known bug is. Unlike a bug, it is defined outside Fencepost.
 """
 
+import dis
 import inspect
-from collections.abc import Callable
-from typing import Any
-
-from fencepost.histories.errors import PluginError
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+from types import CodeType
 
 
 def is_users(cls: type) -> bool:
@@ -40,25 +40,30 @@ def overrides_of(change: type) -> list[str]:
     return [name for name in names if not name.startswith("__")] or [name for name in names if name == "__init__"]
 
 
-def counted_overrides(change: type, calls: dict[str, int]) -> dict[str, Any]:
-    """Return the members of a subclass that counts the calls of each override in `calls`, as "Class.method"."""
-    members: dict[str, Any] = {}
-    for name in overrides_of(change):
-        member = inspect.getattr_static(change, name)
-        is_check = getattr(getattr(component_of(change), name), "__annotations__", {}).get("return") is bool
-        counted = _counted(member, f"{change.__name__}.{name}", is_check, calls)
-        counted.__name__ = name  # a checkpoint stores a timer's method by its name
-        members[name] = member.getter(counted) if isinstance(member, property) else counted
-    return members
+def assigned_by(members: Iterable[object], unless_read: bool = False) -> set[str]:
+    """Return the attributes of `self` to which the functions among these members of a class assign.
+
+    unless_read: leave out those that are read before, as in `self.log = Wrapper(self.log)`.
+    """
+    assigned: set[str] = set()
+    for function in filter(inspect.isfunction, members):
+        code, read = inspect.unwrap(function).__code__, set[str]()
+        for instruction in _attribute_uses(code, code.co_varnames[: min(1, code.co_argcount)]):
+            if instruction.opname != "STORE_ATTR":
+                read.add(instruction.argval)
+            elif not (unless_read and instruction.argval in read):
+                assigned.add(instruction.argval)
+    return assigned
 
 
-def _counted(member: Any, label: str, is_check: bool, calls: dict[str, int]) -> Callable[..., Any]:
-    def counted(component: object, *arguments: Any, **named: Any) -> Any:
-        calls[label] = calls.get(label, 0) + 1
-        bound = member.__get__(component, type(component))
-        answer = bound if isinstance(member, property) else bound(*arguments, **named)
-        if is_check and answer is None:
-            raise PluginError(f"{label} returned None; it must return True or False")
-        return answer
-
-    return counted
+def _attribute_uses(code: CodeType, owner: tuple[str, ...]) -> Iterator[dis.Instruction]:
+    instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
+    for load, use in pairwise(instructions):
+        # Since Python 3.13, one instruction may load two variables. `self.n += 1` copies and swaps the owner.
+        loaded = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
+        is_owner = loaded == owner and ("FAST" in load.opname or "DEREF" in load.opname)
+        if use.opname.endswith("_ATTR") and (is_owner or (load.opname == "SWAP" and use.opname == "STORE_ATTR")):
+            yield use
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _attribute_uses(constant, owner)

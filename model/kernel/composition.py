@@ -9,7 +9,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
 
-from fencepost.model.kernel.changes import component_of, counted_overrides, overrides_of
+from fencepost.model.kernel.change_activity import ChangeActivity, watched
+from fencepost.model.kernel.changes import component_of
 from fencepost.model.kernel.fencing_checks import counting_refusals
 from fencepost.model.kernel.patches import counting_acts, in_calling_order
 
@@ -24,7 +25,7 @@ class Composer:
     refusals: if set, it counts the refusals of the components' fencing checks.
     acts: if set, it counts how often each patch acts.
     changes: the plugins' subclasses. Their methods go before those of the patches, also in subclasses of a component.
-    calls: counts how often each method of a change runs.
+    activity: counts their calls, and their answers that differ from Kafka's.
     Raises ValueError if two patches of one component contradict each other.
     """
 
@@ -35,10 +36,10 @@ class Composer:
         refusals: Counter[str] | None = None,
         acts: Counter[type] | None = None,
         changes: Sequence[type] = (),
-        calls: dict[str, int] | None = None,
+        activity: ChangeActivity | None = None,
     ) -> None:
         self._changes = changes
-        self.calls = {} if calls is None else calls
+        self.activity = activity or ChangeActivity()
         self._patches = tuple(dict.fromkeys(patches))
         self._acts = acts
         self._variants = variants or {}
@@ -58,17 +59,17 @@ class Composer:
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
         """Return a composer with the same patches and these variants too."""
         return Composer(
-            self._patches, {**self._variants, **variants}, self._refusals, self._acts, self._changes, self.calls
+            self._patches, {**self._variants, **variants}, self._refusals, self._acts, self._changes, self.activity
         )
 
     def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> "Composer":
         """Return a composer with the same patches and variants, which counts refusals or acts."""
-        return Composer(self._patches, self._variants, refusals, acts, self._changes, self.calls)
+        return Composer(self._patches, self._variants, refusals, acts, self._changes, self.activity)
 
-    def with_changes(self, changes: Sequence[type], calls: dict[str, int]) -> "Composer":
-        """Return a composer that also mixes in these changes, and counts their calls from 0 in `calls`."""
-        calls |= {f"{change.__name__}.{name}": 0 for change in changes for name in overrides_of(change)}
-        return Composer(self._patches, self._variants, self._refusals, self._acts, changes, calls)
+    def with_changes(self, changes: Sequence[type], comparable: Sequence[str]) -> "Composer":
+        """Return a composer that also mixes in these changes. comparable: as in `ChangeActivity`."""
+        activity = ChangeActivity(changes, comparable)
+        return Composer(self._patches, self._variants, self._refusals, self._acts, changes, activity)
 
     def _compose(self, base: type) -> type:
         variant = self._variants.get(base, base)
@@ -79,13 +80,12 @@ class Composer:
         patches = in_calling_order(patches)
         if self._acts is not None:
             patches = [counting_acts(patch, self._acts) for patch in patches]
-        patches[:0] = [
-            type(change.__name__, (change,), counted_overrides(change, self.calls))
-            for change in in_calling_order(changes)
-        ]
+        patches[:0] = map(watched, in_calling_order(changes))
         if variant is not base or changes:
             patches.append(variant)
         namespace: dict[str, Any] = {"__doc__": f"{base.__name__} with {', '.join(p.__name__ for p in patches)}."}
+        if changes:
+            namespace["change_activity"] = self.activity
         return type(base.__name__, tuple(patches), namespace)
 
 

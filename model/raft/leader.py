@@ -301,6 +301,17 @@ class LeaderRole(ElectionRole):
         self._refresh_voters()
         self.node.at_point("raft.leader-appended")
         self._complete_parked()
+        if delay_us := self.sync_delay_us():
+            self.thread.schedule(delay_us, self._sync_later, epoch)
+            self._on_leader_synced(epoch)  # what counts of the leader's own log may have grown
+        else:
+            self.thread.sync(self.log.file, self._on_leader_synced, epoch)
+
+    def sync_delay_us(self) -> int:
+        """Return how long a leader waits after an append before it syncs its log. Kafka syncs at once."""
+        return 0
+
+    def _sync_later(self, epoch: int) -> None:
         self.thread.sync(self.log.file, self._on_leader_synced, epoch)
 
     def countable_own_end(self) -> int:

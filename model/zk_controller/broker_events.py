@@ -7,6 +7,9 @@ leaders. Then its replicas leave their ISRs.
 "Plan:" marks a method that queues its work as steps of the running controller event (see `event_manager`).
 """
 
+from typing import NamedTuple
+
+from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.protocol import errors
@@ -29,8 +32,20 @@ from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome, ignore_resu
 from fencepost.model.zk_controller.parts import ControllerParts
 
 
-class BrokerEvents:
+class PartitionState(NamedTuple):
+    """A partition as the controller knows it. name: such as "orders-0"."""
+
+    name: str
+    leader: int
+    replicas: tuple[int, ...]
+    isr: tuple[int, ...]
+
+
+class BrokerEvents(Component):
+    """The controller's events about brokers."""
+
     def __init__(self, parts: ControllerParts) -> None:
+        self._node = parts.node
         self._parts = parts
         self._context = parts.context
 
@@ -207,7 +222,25 @@ class BrokerEvents:
         known = self._context.live_brokers.get(request.broker_id)
         if known is None:
             return errors.UNKNOWN_SERVER_ERROR
-        return errors.STALE_BROKER_EPOCH if self.is_stale_shutdown(request.broker_epoch, known) else None
+        if self.is_stale_shutdown(request.broker_epoch, known):
+            return errors.STALE_BROKER_EPOCH
+        context = self._context
+        hosted = [
+            PartitionState(
+                f"{partition[0]}-{partition[1]}", state.leader, context.assignment(partition).replicas, state.isr
+            )
+            for partition in context.partitions_on(request.broker_id)
+            if (state := context.leadership.get(partition)) is not None
+        ]
+        has_begun = request.broker_id in context.shutting_down
+        return None if has_begun or self.may_shut_down(request.broker_id, hosted) else errors.NOT_ENOUGH_REPLICAS
+
+    def may_shut_down(self, broker_id: int, partitions: list[PartitionState]) -> bool:
+        """Return whether a broker with replicas of these partitions may begin its controlled shutdown.
+
+        A refused broker retries as `controlled.shutdown.max.retries` allows, and then stops anyway.
+        """
+        return True
 
     @fencing_check
     def is_stale_shutdown(self, broker_epoch: int, known_epoch: int) -> bool:

@@ -1,6 +1,7 @@
 """Creates and connects the components of a controller."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -47,8 +48,10 @@ class ControllerParts:
         self.zk = composer(ControllerZk)(node, config, client, self.events, self.context)
         self.channels = composer(ControllerChannelManager)(node, config, on_answer)
         self.batch = composer(ControllerBrokerRequestBatch)(node, self.context, self.channels)
+        leaders = composer(LeaderElection)(node)
+        leaders.on_elect_again = partial(self.events.put, self._elect_again)
         self.partitions = composer(PartitionStateMachine)(
-            config, self.context, self.zk, self.events, self.batch, composer(LeaderElection)(node)
+            config, self.context, self.zk, self.events, self.batch, leaders
         )
         self.replicas = composer(ReplicaStateMachine)(self.context, self.zk, self.events, self.batch)
         self.deletion = composer(TopicDeletionManager)(
@@ -70,6 +73,10 @@ class ControllerParts:
     def is_active(self) -> bool:
         """Whether this process believes itself to be the active controller."""
         return self.active_controller_id == self.node.node_id
+
+    def _elect_again(self) -> None:
+        if self.is_active:
+            self.events.do(self.partitions.trigger_online)
 
     def send_update_metadata(
         self, broker_ids: list[int], partitions: list[TopicPartition], is_first: bool = False

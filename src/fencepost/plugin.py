@@ -24,9 +24,12 @@ from fencepost.model.kernel.component import Host
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.image import BrokerRegistration, PartitionRegistration
 from fencepost.model.metadata.leader_election import Election, LeaderElection
-from fencepost.model.protocol.controller import AlterPartitionRequest, BrokerHeartbeatRequest
+from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.broker.replica_manager import ReplicaManager
+from fencepost.model.zk_controller.broker_events import BrokerEvents, PartitionState
 from fencepost.model.protocol.group import OffsetCommitRequest
-from fencepost.model.protocol.raft import VoteRequest
+from fencepost.model.protocol.raft import BeginQuorumEpochRequest, EndQuorumEpochRequest, RaftFetchRequest, VoteRequest
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_controller.context import LeaderAndIsr
@@ -37,6 +40,16 @@ from fencepost.model.zookeeper.zab import Vote
 from fencepost.nemesis.core.faults import Fault
 
 __all__ = [
+    "AlterPartitionResponse",
+    "BeginQuorumEpochRequest",
+    "BrokerEvents",
+    "BrokerHeartbeatResponse",
+    "EndQuorumEpochRequest",
+    "FetchRequest",
+    "FetchResponse",
+    "PartitionState",
+    "RaftFetchRequest",
+    "ReplicaManager",
     "AlterPartitionRequest",
     "BrokerHeartbeatRequest",
     "BrokerRegistration",

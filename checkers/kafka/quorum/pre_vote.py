@@ -9,6 +9,7 @@ candidate if, without the voters that were loyal before its pre-vote began, no m
 
 - A follower has fetched if it has appended a batch or moved its high watermark.
 - Any change of state ends a voter's loyalty, including the adoption of a higher epoch from a request.
+- A leader that has resigned does not work, so its followers are not loyal any more.
 - A candidate that restarts in the same epoch is not reported.
 - Nothing is checked with `fencepost.raft.prevote`=false, as in Kafka 3.9.
 """
@@ -56,6 +57,8 @@ class LeaderStability(BaseChecker):
         self._states: dict[int, tuple[str, int, Event]] = {}
         #: voter -> the event since which it leads, or fetches from the leader of its epoch
         self._loyal: dict[int, Event] = {}
+        #: The epochs whose leader has resigned.
+        self._resigned: set[int] = set()
 
     @handles()
     def _on_event(self, event: ev.RaftState | ev.NodeStarted | ev.RaftAppend | ev.RaftHighWatermark) -> None:
@@ -76,6 +79,8 @@ class LeaderStability(BaseChecker):
         self._loyal.pop(node, None)
         if state == "leader":
             self._loyal[node] = event
+        elif state == "resigned":
+            self._resigned.add(epoch)
         elif state == "candidate" and self._has_pre_vote:
             self.compared(LEADER_STABILITY)
             if before is None:
@@ -88,7 +93,9 @@ class LeaderStability(BaseChecker):
     def _check(self, event: Event, node: int, epoch: int, pre_vote: Event) -> None:
         voters = self.state.voters.of(node)
         loyal = {
-            voter: since for voter, since in self._loyal.items() if voter in voters and since.index < pre_vote.index
+            voter: since
+            for voter, since in self._loyal.items()
+            if voter in voters and since.index < pre_vote.index and self._states[voter][1] not in self._resigned
         }
         others = len(voters) - len(loyal)
         if others > len(voters) // 2:

@@ -69,6 +69,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+    from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 
     spec, not_modelled = run_options.spec, run_options.not_modelled
     check_store(options.store)
@@ -76,6 +77,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     started = time.monotonic()
     with ProgressDisplay() as watch:
         result = runs.run(spec, watch=watch)
+        click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
         explain(result, watch=watch)
         name_flaws(result, watch=watch)
     data = run_report.report(result, not_modelled) | {

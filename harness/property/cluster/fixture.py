@@ -34,10 +34,12 @@ from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.defaults import TOPICS, ClusterSettings
-from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn_of
+from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn, warn_of
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
@@ -48,6 +50,8 @@ from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.as_released import model_of
+from fencepost.harness.simulation.plugin_use import attribute_notes
+from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.simulation.plugins.plugin import change_names, changed_words
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
@@ -166,7 +170,7 @@ class ClusterRun:
         """
         __tracebackhide__ = True
         if not self._passes():
-            with untraced():
+            with untraced(), ignoring_breakpoints():
                 words = self._words()
             raise ClusterFailure(words)
         return self
@@ -218,6 +222,7 @@ class ClusterRun:
                 if not faults[skip["fault"]].is_generated
             ),
             *losses_by_design(loss.reason for one in result.results for loss in one.excused),
+            *attribute_notes(result.spec.plugins),
         ]
 
     @property
@@ -399,6 +404,8 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
             context.unmatched[subject] = None
         elif result.header.is_one_of_many:
             context.unmatched.setdefault(subject, f"UNKNOWN: {gap.message}")
+    for line in more_loss_lines(Comparison.of(spec.seed, result.figures)):
+        warn(line)  # no note, because Hypothesis shows only the notes that all examples have
     note_run(result.verdict, result.claims)
     for claim in result.claims:
         if claim.kind == ClaimKind.USER_RULE:
@@ -410,7 +417,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
 
 
 def _has_tested_changes(spec: RunSpec) -> bool:
-    """Return whether plugins change the model, and an earlier run of this test has executed each of their changes."""
+    """Return whether plugins change the model, and each change has made a difference earlier in this test."""
     subjects = [change_words(change) for change in change_names(spec.plugins)]
     return (
         context.examples is not None

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.histories.text.durations import seconds
 
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
@@ -14,9 +15,15 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
 
 
 def change_lines(violations: Sequence[ReportedViolation]) -> list[str]:
-    """Return a line on whether the first violation also occurs without the plugins' changes, if that was tried."""
+    """Return lines on whether the first violation also occurs without the plugins' changes, if that was tried."""
     if not violations or (rules := violations[0].without_change) is None:
         return []
+    if (other := violations[0].in_baseline) is not None and not other.is_same_as(violations[0]):
+        return [
+            f"the baseline has another violation of {violations[0].rule}, which neither blames nor clears the change",
+            f"with the change, at {seconds(violations[0].time_us)}: {violations[0].key or 'the violation above'}",
+            f"without it, at {seconds(other.time_us)}: {other.message}",
+        ]
     if violations[0].rule in rules:
         return [f"the same run also breaks {violations[0].rule} without the change"]
     return [f"without the change, the same run breaks {'only ' + ', '.join(rules) if rules else 'no rule'}"]

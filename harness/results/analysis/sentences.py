@@ -229,6 +229,10 @@ def event_sentence(event: Event, history_index: HistoryIndex) -> str:
                 return client_sentences.application_sentence(event)
             case ev.DriverLine():
                 return driver_sentence(event)
+            case ev.ChangeDecided():
+                call = f"{event.method.partition('.')[2]}({', '.join(event.arguments)})"
+                where = f"{call} on {who}" + (f" for {event.key}" if event.key else "")
+                return f"{event.line} answered {event.answer} where Kafka answers {event.kafka}, in {where}"
             case ev.DiskLost():
                 return disk_loss_words(fields_of(event), who, key_of(str(event.key)))
             case ev.TxnStateWritten():

@@ -20,6 +20,8 @@ from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
+from fencepost.model.kernel.change_activity import ChangeActivity, watched
+from fencepost.model.kernel.changes import component_of
 from fencepost.model.kernel.composition import Composer
 
 #: Above this number, every second checkpoint is dropped and the interval doubles.
@@ -98,9 +100,13 @@ class ClusterPickler(pickle.Pickler):
         return file.getvalue()
 
     def reducer_override(self, instance: Any) -> Any:
-        """Pickle the classes that `Composer` creates for known bugs. They cannot be imported from a module."""
+        """Pickle the classes that `Composer` creates for bugs and changes. They cannot be imported from a module."""
         if isinstance(instance, type) and instance.__module__ == Composer.__module__ and instance is not Composer:
+            if activity := vars(instance).get("change_activity"):
+                return _with_changes, (instance.__name__, instance.__bases__, activity)
             return _composed, (instance.__name__, instance.__bases__, instance.__doc__)
+        if isinstance(instance, type) and instance.__module__ == watched.__module__ and component_of(instance):
+            return watched, instance.__bases__
         return NotImplemented
 
 
@@ -117,3 +123,7 @@ def _no_trace() -> None:
 @cache
 def _composed(name: str, patches: tuple[type, ...], doc: str) -> type:
     return type(name, patches, {"__doc__": doc})
+
+
+def _with_changes(name: str, patches: tuple[type, ...], activity: ChangeActivity) -> type:
+    return type(name, patches, {"__module__": Composer.__module__, "change_activity": activity})

@@ -30,6 +30,8 @@ from fencepost.histories.user_rule import UserRule
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
+    from fencepost.harness.results.analysis.baseline.comparison import Figures
+    from fencepost.harness.results.violations.reported import ReportedViolation
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.histories.event import Event
 
@@ -96,6 +98,8 @@ class RunResult:
     claims: what the run was to show, and whether each held, was violated, was waived or is open.
     flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if none explains it.
     rules_without_change: for a failure with a plugin's change, the rules that the same spec breaks without the change.
+    violations_without_change: the violations of those rules.
+    figures: with a plugin's change, each measure of the run without it and of this one, such as `lost_records`.
     """
 
     spec: "RunSpec"
@@ -118,6 +122,8 @@ class RunResult:
     claims: "Sequence[Claim]" = ()
     flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
     rules_without_change: list[str] | None = None
+    violations_without_change: "Sequence[ReportedViolation]" = ()
+    figures: "Figures" = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)

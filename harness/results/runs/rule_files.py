@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
 from fencepost.histories.errors import InputError
@@ -28,12 +28,13 @@ def rules_of(plugins: Sequence[Plugin], where: str, others: Iterable[UserRule] =
 
 def _check_waivers(plugins: Sequence[Plugin], where: str) -> None:
     for name in waived_rules(plugins):
-        of_recovery = [
+        waivable = [
             rule.name
             for checker in CHECKERS
             for rule in checker.rules
-            if checker.other_claims.get(rule, checker.claim) is ClaimKind.RECOVERY
+            if can_be_waived(rule, checker.other_claims.get(rule, checker.claim))
         ]
-        if name not in of_recovery:
-            advice = "".join(f"; did you mean {similar}?" for similar in nearest(name, of_recovery)[:1])
-            raise InputError(f"{where}: waives {name!r:.60}: only a rule of timing or recovery can be waived{advice}")
+        if name not in waivable:
+            advice = "".join(f"; did you mean {similar}?" for similar in nearest(name, waivable)[:1])
+            limit = "only a mechanism, or a rule of timing or recovery, can be waived"
+            raise InputError(f"{where}: waives {name!r:.60}: {limit}{advice}")

@@ -19,14 +19,12 @@ from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.known_flaws import confirm_flaws, doubt_about
 from fencepost.harness.results.runs.online_checker import OnlineChecker
-from fencepost.harness.results.runs.plugin_checks import repetition_gaps
+from fencepost.harness.results.runs.plugin_checks import add_baseline, examine_plugins
 from fencepost.harness.results.runs.result import Crash, RunResult, check_events, finish
-from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.plugin_use import without_changes
-from fencepost.harness.simulation.plugins.plugin import change_names
+from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.histories.errors import PluginError
 from fencepost.histories.header import Header
 
@@ -106,25 +104,33 @@ class SpecRun:
             return False
         return any(violation.rule == rule for result in self._results for violation in result.violations)
 
-    def result(self, examines_plugins: bool = True) -> RunResult:
+    def result(self, examines_plugins: bool = True, repeats: bool = True) -> RunResult:
         """Run to the end, and return the result. Call it once.
 
-        examines_plugins: if the spec has plugins, make up to two extra runs. A repetition shows whether the plugins are
-            deterministic. After a failure, a run without their changes shows which rules break anyway.
+        examines_plugins: if the spec has plugins, make the extra runs of `examine_plugins`, such as the baseline.
+        repeats: these include a repetition, which checks determinism. A failure always has one.
         """
-        result = self._checked(repeats=examines_plugins)
-        if examines_plugins and result.verdict == INVALID and change_names(result.spec.plugins):
-            unchanged = SpecRun(without_changes(result.spec), is_one_of_many=True)._checked()
-            if unchanged.crash is None:
-                result.rules_without_change = sorted({violation.rule for violation in violations_of(unchanged.results)})
+        baseline = None
+        if examines_plugins and self.execution.spec.plugins:
+            self._advance()
+            has_failed = any(result.violations for result in self._results)
+            baseline = examine_plugins(self.execution, has_failed, self._crash is not None, repeats, self._check_extra)
+        result = self._checked()
+        if baseline is not None:
+            add_baseline(result, baseline)
         # If a checker blames KAFKA-17754, this runs the spec again with a new producer epoch for each transaction,
         # which repairs that flaw. The violations keep naming the flaw only if that run passes. The verdict stays.
         confirm_flaws(self.execution.spec, result.results, self._passes)
         return result
 
     @classmethod
+    def _check_extra(cls, spec: "RunSpec") -> RunResult:
+        with ignoring_breakpoints():
+            return cls(spec, is_one_of_many=True)._checked()
+
+    @classmethod
     def _passes(cls, spec: "RunSpec") -> bool:
-        return bool(cls(replace(spec, user_rules=()), is_one_of_many=True)._checked())
+        return bool(cls._check_extra(replace(spec, user_rules=())))
 
     @property
     def _has_stopped(self) -> bool:
@@ -141,12 +147,12 @@ class SpecRun:
         execution = self.execution
         return check_events(execution.header, execution.recorder.events, self._watch, execution.spec.user_rules)
 
-    def _checked(self, repeats: bool = False) -> RunResult:
+    def _checked(self) -> RunResult:
         self._advance()
         execution, results = self.execution, self._results
         # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
         events, execution.recorder.events = execution.recorder.events, []
-        gaps = repetition_gaps(execution.spec, events, execution.cluster.now_us) if repeats else []
+        gaps = []
         if self._crash is not None:
             gaps.append(self._crash.gap)
         elif not execution.finished and not any(result.violations for result in results):

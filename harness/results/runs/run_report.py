@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.layers import Layer, layer_of
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
@@ -16,7 +17,12 @@ from fencepost.harness.results.runs.known_flaws import add_flaws
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
-from fencepost.harness.results.violations.reported import ReportedViolation, violations_in, violations_of
+from fencepost.harness.results.violations.reported import (
+    BaselineViolation,
+    ReportedViolation,
+    violations_in,
+    violations_of,
+)
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
@@ -94,6 +100,9 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
     if result.rules_without_change is not None:
         for violation in violations_in(data):
             violation.without_change = result.rules_without_change
+            violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)
+    if result.figures:
+        data["baseline"] = Comparison.of(result.spec.seed, result.figures).to_data()
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:

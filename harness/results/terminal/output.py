@@ -13,13 +13,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.claims import Claim, Count
-from fencepost.checkers.core.plugin_claims import plugin_lines
+from fencepost.checkers.core.plugin_claims import WAIVED, plugin_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.outages.totals import outage_lines
 from fencepost.harness.results.analysis.skips import skip_line
 from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.screen import Screen
@@ -231,7 +233,8 @@ def add_verdict(
     shown += guarantees.unchecked_words(claims) if shown else ""
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
-    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed_words(plugins_in(data)), hang=9)
+    changed = changed_words(plugins_in(data)) + waived_words(claims)
+    screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
     add_guarantees(screen, verdict, claims)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         if position == 0:
@@ -252,6 +255,7 @@ def add_verdict(
         screen.listed("invariants", guarantees.invariant_lines(claims), rank)
     add_tolerated(screen, verdict, data["excused"])
     add_unchecked(screen, verdict, claims)
+    add_comparison(screen, Comparison.from_data(data.get("baseline")), bool(violations))
 
 
 def add_guarantees(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
@@ -285,7 +289,7 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
 def add_tolerated(screen: Screen, verdict: Verdict, excused: Iterable[Mapping[str, Any]]) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
-        reasons = Counter(loss["reason"] for loss in excused)
+        reasons = Counter(loss["reason"] for loss in excused if loss["reason"] != WAIVED)  # the headline has those
         add_caveats(screen, verdict, "by design", by_reason_words(reasons, "loss"))
         return
     by_reason: dict[str, list[str]] = {}

@@ -102,10 +102,11 @@ def _with_number(template: str, steps_so_far: Sequence[Row], shown: Sequence[Row
 
 
 def _essential_steps(violation: ReportedViolation) -> list[Step]:
-    """Return the step that broke the rule, or else the last one, and the wrong decision if that is another step."""
+    """Return the step that broke the rule, or else the last one, a plugin's decision, and the wrong decision."""
     steps, before = violation.explanation.steps, violation.explanation.before
     breaking = [step for step in steps if violation.events and violation.events[-1] in step.events]
-    return [*(breaking or steps)[-1:], *([steps[before.step - 1]] if before else [])]
+    of_change = [step for step in steps if step.kind == "change"]
+    return [*(breaking or steps)[-1:], *of_change, *([steps[before.step - 1]] if before else [])]
 
 
 def _add_steps(screen: Screen, violation: ReportedViolation) -> list[Row]:

@@ -11,7 +11,8 @@ class Step(NamedTuple):
     time_us, node: when and where it happened.
     words: what happened, with the time.
     remarks: the circumstances.
-    kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
+    kind: "fault", "event", "change" for a plugin's decision that differs from Kafka's, or "contrary" if a remark says
+        that the node acted against the state of the cluster.
     events: the indexes of its events.
     position: the index of the last event up to the step.
     message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.

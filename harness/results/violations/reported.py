@@ -6,12 +6,31 @@ stored report's violations become objects as soon as it is read.
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.harness.results.violations.explanation import Explanation, Step, StoryLine
 from fencepost.model.bugs.released import FlawData
+
+
+class BaselineViolation(NamedTuple):
+    """A violation of the same rule in the run without a plugin's changes."""
+
+    time_us: int
+    node: int | None
+    key: str | None
+    message: str
+
+    @classmethod
+    def nearest(cls, violation: "ReportedViolation", of_baseline: Iterable["ReportedViolation"]) -> Self | None:
+        """Return the baseline's violation of this rule that is most like this one, if there is any."""
+        same = [cls(one.time_us, one.node, one.key, one.message) for one in of_baseline if one.rule == violation.rule]
+        return min(same, key=lambda one: not one.is_same_as(violation), default=None)
+
+    def is_same_as(self, violation: "ReportedViolation") -> bool:
+        """Return whether both have the same time, node and key."""
+        return (self.time_us, self.node, self.key) == (violation.time_us, violation.node, violation.key)
 
 
 @dataclass(slots=True)
@@ -23,6 +42,7 @@ class ReportedViolation:
     faults: on real servers, the faults that were in force.
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
     without_change: with a plugin's change, the rules that the same run breaks without the change.
+    in_baseline: if this rule is among them, its violation there.
     story: in an application's run, what happened to the first affected record.
     client_bug: the id of the known bug of a client library that explains the violation.
     keys, logged, output: the affected records' keys, the application's nearest error, and what `verify` printed.
@@ -42,6 +62,7 @@ class ReportedViolation:
     faults: Sequence[str] | None = None
     flaws: Sequence[FlawData] | None = None
     without_change: Sequence[str] | None = None
+    in_baseline: BaselineViolation | None = None
     story: Sequence[StoryLine] | None = None
     client_bug: str | None = None
     keys: Sequence[str] | None = None
@@ -91,6 +112,8 @@ class ReportedViolation:
             **self.explanation.to_data(),
             **_present(faults=self.faults, flaws=self.flaws, without_change=self.without_change),
         }
+        if self.in_baseline is not None:
+            data["in_baseline"] = self.in_baseline._asdict()
         if self.story is not None:
             story = [line._asdict() for line in self.story]
             data["client_bug"] = self.client_bug
@@ -115,6 +138,7 @@ class ReportedViolation:
             faults=data.get("faults"),
             flaws=data.get("flaws"),
             without_change=data.get("without_change"),
+            in_baseline=BaselineViolation(**data["in_baseline"]) if "in_baseline" in data else None,
             story=story and [StoryLine(**line) for line in story],
             client_bug=data.get("client_bug"),
             keys=data.get("keys"),

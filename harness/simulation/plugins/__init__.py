@@ -3,6 +3,8 @@
 - `parts`: the decorators that a plugin uses. `decisions`: the methods of the model that stay stable for it.
 - `contents`: executes a file, and checks what it defines.
 - `plugin`: a file as a spec has it, and its name and digest as a stored run has them.
+- `siblings`: loads the modules beside a file with it. `shared_state`, `attributes`: find state in the wrong place.
+- `interrupts`: Ctrl-C and breakpoints in its code.
 - `faults`: turns a plugin's faults into ordinary ones.
 
 `simulation.plugin_use` connects these to a run, and `simulation.own_workload` has the workloads.

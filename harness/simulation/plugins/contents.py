@@ -10,16 +10,15 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.runtime.user_code import execute
+from fencepost.harness.simulation.plugins.attributes import check_attributes
 from fencepost.harness.simulation.plugins.decisions import stable_methods
 from fencepost.harness.simulation.plugins.parts import PartKind, kind_of
+from fencepost.harness.simulation.plugins.shared_state import SharedState
+from fencepost.harness.simulation.plugins.siblings import Sibling, Unit
 from fencepost.histories.errors import PluginError
 from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.kernel.changes import component_of, is_users, overrides_of, own_methods
-
-#: A plugin's module has this name, followed by the digest of its file.
-MODULE_PREFIX = "fencepost_plugin_"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,11 +26,13 @@ class Contents:
     """What a plugin defines.
 
     functions: its targets, faults and workloads, by kind and name.
+    state: watches the variables of its modules and classes.
     """
 
     rules: tuple[UserRule, ...]
     changes: tuple[type, ...]
     functions: dict[tuple[PartKind, str], Callable[..., Any]]
+    state: SharedState
 
     @property
     def private_overrides(self) -> list[str]:
@@ -45,10 +46,11 @@ class Contents:
 
 
 @cache
-def contents_of(source: bytes, path: Path, digest: str) -> Contents:
+def contents_of(source: bytes, path: Path, digest: str, siblings: tuple[Sibling, ...]) -> Contents:
     """Execute a file, once in each process. Raises PluginError, and whatever the file raises."""
+    state = SharedState()
     with _refusing_monkeypatches():
-        values = list(vars(execute(source, path, MODULE_PREFIX + digest)).values())
+        values = list(vars(Unit(path, digest, siblings, state.add).execute(source)).values())
     classes = [value for value in values if inspect.isclass(value) and is_users(value) and component_of(value)]
     # A class that another one extends is mixed in with that one.
     changes = [cls for cls in dict.fromkeys(classes) if not any(cls in other.__mro__[1:] for other in classes)]
@@ -56,7 +58,7 @@ def contents_of(source: bytes, path: Path, digest: str) -> Contents:
         _check_change(change)
     rules = {value.code: value for value in values if isinstance(value, UserRule)}
     functions = {(kind, value.__name__): value for value in values if (kind := kind_of(value))}
-    return Contents(tuple(rules.values()), tuple(changes), functions)
+    return Contents(tuple(rules.values()), tuple(changes), functions, state)
 
 
 def _check_change(change: type) -> None:
@@ -68,6 +70,7 @@ def _check_change(change: type) -> None:
     for base in change.__bases__:
         if not is_users(base) and not issubclass(component, base) and not issubclass(base, component):
             raise PluginError(f"{change.__name__} extends two components; write a class for each")
+    check_attributes(change)
     for name in own_methods(change):
         if hasattr(component, name):
             _check_signature(change, component, name)

@@ -16,6 +16,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
 from fencepost.harness.runtime.user_code import read_source
+from fencepost.harness.simulation.plugins.attributes import assigned_private_attributes
+from fencepost.harness.simulation.plugins.interrupts import naming_hung_line
+from fencepost.harness.simulation.plugins.siblings import Sibling, siblings_of
 from fencepost.histories.errors import InputError, PluginError, error_words
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.kernel.changes import component_of
@@ -31,9 +34,10 @@ class Plugin:
     """A user's Python file with rules, changes of the model, targets, faults or workloads.
 
     file: its name as the user gave it. It is only shown.
+    digest: covers its siblings too, which are the modules beside it that it imports.
     changes: the names of its subclasses of components that are switched on.
-    source, path: the source is None in a stored run. Workers get it, so they run the same code on another machine,
-        and after the file was edited.
+    source, path, siblings: the source is None in a stored run. Workers get it, so they run the same code on another
+        machine, and after the file was edited.
     """
 
     file: str
@@ -41,6 +45,7 @@ class Plugin:
     changes: tuple[str, ...] = ()
     source: bytes | None = field(default=None, compare=False, repr=False)
     path: Path = field(default=Path(), compare=False, repr=False)
+    siblings: tuple[Sibling, ...] = field(default=(), compare=False, repr=False)
 
     @property
     def contents(self) -> "Contents":
@@ -49,7 +54,13 @@ class Plugin:
 
         if self.source is None:
             raise InputError(f"the run needs a plugin, whose code is not stored; add{plugin_options([self])}")
-        return contents_of(self.source, self.path, self.digest)
+        return contents_of(self.source, self.path, self.digest, self.siblings)
+
+    @property
+    def files(self) -> dict[str, str]:
+        """The path of its file and of each sibling -> the name to show."""
+        beside = {str(self.path.parent / one.file): str(Path(self.file).parent / one.file) for one in self.siblings}
+        return {**beside, str(self.path): self.file}
 
     @property
     def rules(self) -> list[UserRule]:
@@ -118,14 +129,19 @@ def _load(file: object, where: str) -> Plugin:
         raise InputError(f"{where}: {file!r:.60} is no path; put it into a Python file, and name that")
     path = Path(file)
     source = read_source(path, where, "your plugin")
-    digest = hashlib.sha256(source.replace(b"\r\n", b"\n")).hexdigest()[:16]
-    plugin = Plugin(str(path), digest, source=source, path=path.absolute())
+    siblings = siblings_of(source, path.absolute(), where)
+    unit = b"\0".join([source, *(part for one in siblings for part in (one.name.encode(), one.source))])
+    digest = hashlib.sha256(unit.replace(b"\r\n", b"\n")).hexdigest()[:16]
+    plugin = Plugin(str(path), digest, source=source, path=path.absolute(), siblings=siblings)
     try:
-        contents = plugin.contents
+        with naming_hung_line(plugin.files):
+            contents = plugin.contents
     except PluginError as error:
         raise InputError(f"{where}: {path}: {error}") from None
     except (Exception, SystemExit) as error:
-        raise InputError(f"{where}: {path} cannot be loaded: {error_words(error, str(path))}") from None
+        raise InputError(
+            f"{where}: {path} cannot be loaded: {_raised_words(error, plugin.files) or error_words(error, str(path))}"
+        ) from None
     if not (contents.rules or contents.changes or contents.functions):
         raise InputError(
             f"{where}: {path} has no rule, change, target, fault or workload; extend a component of fencepost.plugin, "
@@ -139,7 +155,8 @@ def changes_in(plugins: Iterable[Plugin]) -> list[type]:
 
     Raises InputError if the code of one was not given.
     """
-    return [change for plugin in plugins if plugin.changes for change in plugin.contents.changes]
+    changed = [plugin for plugin in plugins if plugin.changes]
+    return [change for plugin in changed for change in plugin.contents.changes if change.__name__ in plugin.changes]
 
 
 def change_names(plugins: Iterable[Plugin]) -> list[str]:
@@ -211,18 +228,25 @@ def plugin_options(plugins: Iterable[Plugin]) -> str:
 @contextmanager
 def running(plugins: Sequence[Plugin]) -> Iterator[None]:
     """Turn what the plugins' code raises in the block into a PluginError, and keep what it prints out of --json."""
+    files = {path: name for plugin in plugins for path, name in plugin.files.items()}
     try:
-        with redirect_stdout(sys.stderr):
+        with redirect_stdout(sys.stderr), naming_hung_line(files):
             yield
     except (KeyboardInterrupt, PluginError):
         raise
     except BaseException as error:  # `sys.exit(0)` and `pytest.skip` would end in a pass
-        by_path = {str(plugin.path): plugin for plugin in plugins}
-        passed = [frame.filename for frame in traceback.extract_tb(error.__traceback__) if frame.filename in by_path]
-        if not passed:
-            raise
-        words = error_words(error, passed[-1]).replace(passed[-1], by_path[passed[-1]].file)
-        raise PluginError(f"the plugin raised {words}") from error
+        if words := _raised_words(error, files):
+            raise PluginError(f"the plugin raised {words}") from error
+        if taken := [name for change in changes_in(plugins) for name in assigned_private_attributes(change)]:
+            cause = f"the plugin assigns to {taken[0]}, an attribute of the model"
+            raise PluginError(f"{cause}, which then raised {error_words(error, '')}; rename yours") from error
+        raise
+
+
+def _raised_words(error: BaseException, files: Mapping[str, str]) -> str | None:
+    """Describe an exception with the last line of these files that it has passed; None if it has passed none."""
+    passed = [frame.filename for frame in traceback.extract_tb(error.__traceback__) if frame.filename in files]
+    return error_words(error, passed[-1]).replace(passed[-1], files[passed[-1]]) if passed else None
 
 
 def plugins_in(stored: Mapping[str, Any]) -> tuple[Plugin, ...]:

@@ -9,44 +9,36 @@ from operator import attrgetter
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from command_line import Command
 from locations import ROOT
+from plugin_runs import (
+    ELECTS,
+    EXAMPLES,
+    IDLE,
+    KILL,
+    LAST,
+    MINE,
+    ONE_RUN,
+    SMALL,
+    WAITS,
+    WRITE,
+    in_directory,
+    run_with,
+    write,
+)
 
-from fencepost import RunResult, RunSpec, Shape, open_run, plugin, run
+from fencepost import RunSpec, open_run, plugin
+from fencepost.checkers.core.plugin_claims import waived_words
 from fencepost.harness.property.session import SessionSummary
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
 from fencepost.histories.errors import InputError
-
-EXAMPLES = ROOT / "examples" / "proposal"
-SMALL = ("--controllers", 1, "--clients", 1, "--duration", "3s")
-KILL = [{"kind": "kill", "at": "1s", "duration": "2s", "target": "leader orders-0"}]
-WRITE = {"client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": "all", "idempotent": True}
-ONE_RUN = ("run", *SMALL, "--schedule", "kill.json", "--workload", "writes.json")
-MINE = ("--plugin", "mine.py")
-WAITS = "class Mine(Partition):\n def has_enough_replicas(self): "
-ELECTS = "class Mine(LeaderElection):\n def choose_leader(self, election): "
-IDLE = "class Mine(FastLeaderElection):\n def is_quorum(self, servers): return True"
 
 
 @pytest.fixture(autouse=True)
 def fencepost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "path", list(sys.path))
-    shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
-    Path("kill.json").write_text(json.dumps(KILL))
-    Path("writes.json").write_text(json.dumps([{"at": "900ms", "times": 9, "every": "200ms", **WRITE}]))
-    return in_process(monkeypatch, capsys)
-
-
-def write(source: str) -> None:
-    Path("mine.py").write_text(f"import itertools, sys; from fencepost.plugin import *\n{source}\n")
-
-
-def run_with(source: str, **fields: object) -> RunResult:
-    write(source)
-    fields = {"faults": KILL, "workload_kind": "writes.json", "duration_us": 4_000_000, **fields}
-    return run(RunSpec(1, shape=Shape(1, 3, 1, zookeepers=1), plugins=["mine.py"], **fields))
+    return in_directory(tmp_path, monkeypatch, capsys)
 
 
 @pytest.mark.parametrize(
@@ -58,7 +50,9 @@ def run_with(source: str, **fields: object) -> RunResult:
         ("class Mine(Partition):\n def is_in_sync(self): pass", "must take the arguments (self, follower)"),
         ("class Mine(Partition, LeaderElection): pass", "two components"),
         (WAITS + "return True\n" + WAITS.replace("Mine", "Other") + "return False", "contradict each other"),
-        (WAITS + "pass\n waives = ['NoAckedRecordLost']", "only a rule of timing or recovery"),
+        (WAITS + "pass\n waives = ['NoAckedRecordLost']", "only a mechanism, or a rule of timing or recovery"),
+        (WAITS + "pass\n def __init__(self, *a): self.pending = []", "Mine.pending is an attribute of the model too"),
+        (WAITS + "pass\n _manager = None", "Mine._manager is an attribute of the model too"),
         ("Partition.is_in_sync = lambda *_: True", "override that in a subclass"),
         ("class Mine(RaftReplica):\n def __init__(self, *_): 1 / 0", "ZeroDivisionError at mine.py:3"),
         ("@fault\ndef kill(run): pass", "Fencepost has a fault kill too"),
@@ -88,7 +82,12 @@ def test_a_wrong_plugin_is_refused_in_one_line(fencepost: Command, source: str, 
         (WAITS + "sys.exit(0)", "the plugin raised SystemExit at mine.py:3"),
         (WAITS + "pass", "returned None"),
         (ELECTS + "return 9", "choose_leader returned 9"),
-        ("seen = set()\n" + ELECTS + "seen.add(self); return election.candidates[len(seen) % 2 - 1]", "not determin"),
+        (WAITS + "return super().has_enough_replicas()", "the change Mine never decided differently from Kafka"),
+        (WAITS + "self._manager = 0; return True", "the plugin assigns to Mine._manager, an attribute of the model"),
+        (
+            LAST + "\nclass Other(Partition):\n def is_lagging(s, f): return super().is_lagging(f)",
+            "Other never decided",
+        ),
     ],
 )
 def test_a_change_that_has_shown_nothing_is_unknown(source: str, reason: str) -> None:
@@ -101,7 +100,7 @@ def test_a_change_that_has_shown_nothing_is_unknown(source: str, reason: str) ->
 def test_one_change_chooses_the_leader_in_both_modes(mode: str) -> None:
     def successor(choice: str) -> int:
         result = run_with(f"{ELECTS}return {choice}(election.candidates, default=None)", mode=mode)
-        assert result.verdict == "valid"
+        assert not any(part.violations for part in result.results)
         return [event.node for event in result.events if event.f == "leader-start" and event.key == "orders-0"][1]
 
     assert successor("min") < successor("max")
@@ -122,26 +121,36 @@ def test_the_choice_of_a_replica_outside_the_isr_is_refuted(mode: str) -> None:
     assert result.rules_without_change == []
 
 
-def test_a_change_that_only_calls_super_leaves_the_history_as_it_is() -> None:
-    result = run_with(WAITS + "return super().has_enough_replicas()")
-    assert result.verdict == "valid"
-    assert result.digest == run_with(IDLE).digest
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_asking_the_overridden_decisions_leaves_the_history_as_it_is(mode: str) -> None:
+    lines = []
+    for component, decisions in DECISIONS.items():
+        methods = [f" def {name}(self, *a, **k): return super().{name}(*a, **k)" for name in decisions.methods.split()]
+        lines += [f"class My{component.__name__}({component.__name__}):", *methods] if methods else []
+    write("\n".join(lines))
+    changed = Execution(RunSpec(1, mode, duration_us=4_000_000, plugins=["mine.py"]))
+    baseline = Execution(without_changes(changed.spec))
+    for execution in (changed, baseline):
+        execution.run_until(4_000_000)
+    assert sum(map(bool, changed.header.calls_of_changes.values())) > 12
+    assert changed.recorder.events == baseline.recorder.events
 
 
 def test_the_summary_of_pytest_says_that_the_model_was_changed() -> None:
-    summary, result = SessionSummary(), run_with(WAITS + "return super().has_enough_replicas()")
+    summary, result = SessionSummary(), run_with(LAST)
     summary.add(result.verdict, result.claims)
     assert "model changed" in summary.words(None).splitlines()[0]
-    assert "Mine.has_enough_replicas ran" in summary.words(None)
+    assert "Mine.choose_leader ran" in summary.words(None)
 
 
-def test_a_waiver_covers_only_rules_of_timing() -> None:
+def test_a_waiver_is_named_and_covers_no_guarantee() -> None:
     source = Path("repaired.py").read_text()
     faults = [{"kind": "pause", "at": "800ms", "duration": "2s", "target": "follower orders-0"}]
-    assert run_with(source, faults=faults).verdict == "valid"
+    waived = run_with(source, faults=faults)
+    assert (waived.verdict, waived_words(waived.claims)) == ("valid", "; broken and waived: NoEarlyTimeout")
     assert run_with(source.replace("waives", "_unused"), faults=faults).verdict == "invalid"
-    unsafe = run_with(Path("proposal.py").read_text() + "    waives = ['LeaderCandidateCompleteness']", faults=faults)
-    assert "LeaderCandidateCompleteness" in [violation.rule for part in unsafe.results for violation in part.violations]
+    rule = "@user_rule\ndef never(events, check): check(False, events[0])"
+    assert run_with(f"{rule}\n{LAST}\n waives = ['never']").verdict == "invalid"
 
 
 def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -152,7 +161,8 @@ def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, m
     assert "(model changed by FastCommit)" in printed.splitlines()[0]
     assert "without the change, the same run breaks no rule" in printed
     assert "fencepost debug store/kraft-1 --plugin mine.py" in printed
-    monkeypatch.setattr(sys, "stdin", io.StringIO("goto 1s\n"))
+    assert "mine.py:7 answered False where Kafka answers True" in printed
+    monkeypatch.setattr(sys, "stdin", io.StringIO("goto 3s\ngoto 2s\n"))
     for command, expected in (("replay", 0), ("debug", 0), ("check", 1)):
         code, printed, _ = fencepost(command, *MINE)
         assert code == expected
@@ -197,6 +207,7 @@ def test_a_failure_that_needs_no_change_says_so(fencepost: Command) -> None:
     write(f"{rule}\nclass Mine(Partition):\n def flush_messages(self): print('hello'); return 1")
     _, printed, error = fencepost(*ONE_RUN, *MINE, "--json")
     assert json.loads(printed)["violations"][0]["without_change"] == ["never"]
+    assert json.loads(printed)["violations"][0]["in_baseline"]["time_us"] == 0
     assert "Mine.flush_messages overrides a private method" in error
 
 
@@ -255,6 +266,12 @@ def test_the_documented_members_exist() -> None:
     for execution in executions:
         execution.run_until(1_500_000)
     instances = {type(instance): instance for instance in gc.get_objects()}
+    instances |= {
+        base: one
+        for cls, one in instances.items()
+        for base in cls.__mro__
+        if base in DECISIONS and base not in instances
+    }
     for component, decisions in DECISIONS.items():
         assert getattr(plugin, component.__name__) is component
         for member in ("host.node_id", *decisions.methods.split(), *decisions.members.split()):
@@ -271,7 +288,8 @@ def test_the_tutorial_shows_the_example_files() -> None:
 @pytest.mark.soak
 @pytest.mark.parametrize("workers", [(), ("--dask", "local")])
 def test_workers_get_the_plugins_and_a_failure_shrinks(fencepost: Command, workers: tuple[str, ...]) -> None:
-    write("@user_rule\ndef never(events, check):\n for e in events: check(e.f != 'node-paused', e)")
+    Path("tuning.py").write_text("NAME = 'node-paused'")
+    write("import tuning\n@user_rule\ndef never(events, check):\n for e in events: check(e.f != tuning.NAME, e)")
     options = (*MINE, "--plugin", "fix.py", "--plugin", "faults.py", "--workload", "hot_partition", *workers)
     code, printed, _ = fencepost("campaign", *SMALL, *options, "--faults", "lag_then_crash", "--runs", 2, "--jobs", 2)
     assert code == 1

@@ -40,7 +40,7 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
-from fencepost.histories.vocabulary import Injected, ProcedureEnded
+from fencepost.histories.vocabulary import ChangeDecided, Injected, ProcedureEnded
 
 __all__ = ["Cause", "Causes"]
 
@@ -95,9 +95,22 @@ class Causes:
             ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return Wording(self.history_index, scope, self._exchanges).steps(chosen)
+            return self._with_decision(Wording(self.history_index, scope, self._exchanges).steps(chosen), scope)
         except MALFORMED:
             return []  # the violation must still be reported
+
+    def _with_decision(self, steps: list[Step], scope: Scope) -> list[Step]:
+        """Add the last decision in which a plugin's change differed from Kafka, if possible one about the scope."""
+        if not self._header.different_answers:
+            return steps
+        decisions = [event for event in self.history_index.all(ChangeDecided) if event.index < scope.end]
+        related = [event for event in decisions if event.key in scope.keys] or [one for one in decisions if not one.key]
+        if not related:
+            return steps
+        last = related[-1]
+        step = Step(last.time_us, last.node, "change", self._dated(last), [], [last.index], last.index, None)
+        before = sum(other.position < last.index for other in steps)
+        return [*steps[:before], step, *(other for other in steps[before:] if other.events != step.events)]
 
     def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[Step]:
         """Explain a failed operating procedure by its faults, the operator's step and the first bad event."""

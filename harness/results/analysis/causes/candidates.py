@@ -35,7 +35,7 @@ _WEIGHTS = {
     **dict.fromkeys(ROUTINE | RECORD_TRAFFIC, 0.0),
     **dict.fromkeys(("node-stopped", "node-paused", "node-resumed", "broker-state", "zk-snapshot"), 0.0),
     **dict.fromkeys(("request-accepted", "stale-obeyed", "control-request", "controller-ready"), 0.0),
-    **dict.fromkeys(("stable-read", "member-epoch-sent", "request-unanswered"), 0.0),
+    **dict.fromkeys(("stable-read", "member-epoch-sent", "request-unanswered", "change-decided"), 0.0),
     **dict.fromkeys(("segment-copying", "local-segments"), 0.0),
     **dict.fromkeys(("segment-stored", "segment-deleted", "local-log-start", "remote-read"), 1.0),
     **dict.fromkeys(("node-started", "log-opened", "follower-start", "isr-changed"), 1.0),

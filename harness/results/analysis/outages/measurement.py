@@ -64,9 +64,9 @@ class Outage:
         return self.until_us - self.from_us
 
 
-def outages(header: Header, events: Sequence[Event]) -> list[Outage]:
-    """Return every outage of a history, ordered by end time."""
-    return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0)
+def outages(header: Header, events: Sequence[Event], shortest_us: int = SHORTEST_US) -> list[Outage]:
+    """Return every outage of a history that has at least this length, ordered by end time."""
+    return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0, shortest_us)
 
 
 @dataclass(slots=True)
@@ -129,7 +129,7 @@ class _Observer:
         self._found: list[Outage] = []
         self._index = self._now_us = 0
 
-    def measure(self, end_us: int) -> list[Outage]:
+    def measure(self, end_us: int, shortest_us: int) -> list[Outage]:
         """Return all outages. Those that are still open at `end_us` end there."""
         kinds = (*_OF_CONTROLLERS, *_OF_FAULTS, *PROCESS_EVENTS, *REPLICA_EVENTS, ev.HighWatermark, ev.DeleteTopic)
         for event in self._timeline.all(*kinds):
@@ -146,7 +146,7 @@ class _Observer:
             f"{OFFSETS_TOPIC}-{group_partition(subscription.key, count)}"
             for subscription in self._timeline.all(ev.Subscribe)
         }
-        long_enough = (outage for outage in (*self._found, *self._open.values()) if outage.length_us >= SHORTEST_US)
+        long_enough = (outage for outage in (*self._found, *self._open.values()) if outage.length_us >= shortest_us)
         return [outage for outage in long_enough if outage.what != COORDINATOR or outage.key in with_groups]
 
     # --- events ---------------------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ from fencepost.checkers.suite.registry import RULES, find_rule
 from fencepost.harness.results.analysis.fault_roles import ROLES
 from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
+from fencepost.harness.results.report.campaign.baseline import baseline_section
 from fencepost.harness.results.report.campaign.fencing_checks import describe_check
 from fencepost.harness.results.report.campaign.seed_grid import ReportLink, seed_grid
 from fencepost.harness.results.report.campaign.summary import CampaignSummary, FailureGroup, Overview
@@ -44,6 +45,7 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
         "notes": list(map(str, overview.notes)),
         "grid": seed_grid(summary.seeds, summary.runs, link),
         "failures": [_failure(group, overview, link) for group in overview.failures],
+        "baseline": baseline_section(overview.baseline),
         "sweep": overview.sweep and overview.sweep.for_page(link),
         "unknown": list(map(str, overview.unknown)) or [gap.message for claim in claims for gap in claim.gaps],
         **_guarantees(claims),
@@ -53,8 +55,9 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
         "untried": _untried(overview, claims),
         "rules": [_rule(rule, checks, overview) for rule, checks in _violated_first(claims)],
     }
-    scripts = ("words.js", "violation.js", "campaign_charts.js", "campaign.js")
-    return page(f"{summary.path.stem} - Fencepost", data, "store.html", scripts, styles=("campaign.css",))
+    scripts = ("words.js", "violation.js", "campaign_charts.js", "campaign_baseline.js", "campaign.js")
+    styles = ("campaign.css", "campaign_baseline.css")
+    return page(f"{summary.path.stem} - Fencepost", data, "store.html", scripts, styles=styles)
 
 
 def _statement(rule: str, overview: Overview, checker: str | None = None) -> str:

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.report.campaign.sweep_grid import SweepGrid
 from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal.guarantees import claims_in
@@ -94,6 +95,7 @@ class Overview:
         campaign has no such lists.
     not_checked: what no run of an application has checked, a phrase each.
     statements: the sentence of each rule that the user wrote.
+    baseline: with a plugin's change, the seeds beside their baselines.
     sweep: the cases of `campaign --sweep`.
     """
 
@@ -109,10 +111,12 @@ class Overview:
     not_checked: list[str] = field(default_factory=list)
     statements: dict[str, str] = field(default_factory=dict)
     sweep: SweepGrid | None = None
+    baseline: Comparison = field(default_factory=Comparison)
 
     def to_data(self) -> dict[str, Any]:
         """Return the overview as the summary stores it."""
         stored = {name: getattr(self, name) for name in self.__slots__}
+        stored["baseline"] = self.baseline.to_data() if self.baseline else None
         stored["sweep"] = self.sweep and self.sweep.to_data()
         return stored | {"failures": [group.to_data() for group in self.failures]}
 
@@ -121,6 +125,7 @@ class Overview:
         """Read the result of `to_data`. Fields that a later release has added are ignored."""
         overview = cls(**{name: data[name] for name in cls.__slots__ if name in data})
         overview.failures = list(map(FailureGroup.from_data, data["failures"]))
+        overview.baseline = Comparison.from_data(data.get("baseline"))
         overview.sweep = SweepGrid.from_data(data["sweep"]) if data.get("sweep") else None
         return overview
 

@@ -165,6 +165,7 @@ fill(
   headline(),
   failures.length ? section("failures", "Failures, by cause", null, ...failures.map(failureCard)) : null,
   unknown.length ? section("unknown", "What could not be checked", null, bullets(unknown)) : null,
+  campaign.baseline ? section("baseline", "Compared with Kafka", null, ...baselineSection(campaign.baseline)) : null,
   campaign.sweep ? sweepSection(campaign.sweep) : null,
   program.length ? section("program", "Your program", null, claimCards(program)) : null,
   section(

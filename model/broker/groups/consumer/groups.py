@@ -38,6 +38,10 @@ from fencepost.model.protocol.group import (
 )
 
 
+class _OwnedOnly(list[int | None]):
+    """`since` for a commit with `owned_only`. A plugin's `is_stale_epoch` thus replaces that repair too."""
+
+
 class ConsumerGroups(ConsumerHeartbeats):
     """The consumer groups of one broker. Callers pass the group's offsets partition, which must be loaded."""
 
@@ -222,7 +226,7 @@ class ConsumerGroups(ConsumerHeartbeats):
             return errors.UNSUPPORTED_VERSION
         current = group.current[request.member_id]
         since = [current.held.get(self._partition_by_id(*partition)) for partition, _, _ in request.offsets]
-        if self.is_stale_epoch(current.epoch, request.generation, since) or self.commits_unheld(request, since):
+        if self.is_stale_epoch(current.epoch, request.generation, _OwnedOnly(since) if request.owned_only else since):
             return errors.ILLEGAL_GENERATION if member.classic else errors.STALE_MEMBER_EPOCH
         return None
 
@@ -235,14 +239,15 @@ class ConsumerGroups(ConsumerHeartbeats):
 
         since: for each partition, the epoch in which the member got it, or None if it does not hold it (KIP-1251).
         """
-        return epoch > member_epoch or (epoch < member_epoch and any(one is None or one > epoch for one in since))
+        is_too_old = epoch < member_epoch and any(one is None or one > epoch for one in since)
+        return epoch > member_epoch or is_too_old or self.commits_unheld(since)
 
-    def commits_unheld(self, request: OffsetCommitRequest, since: list[int | None]) -> bool:
+    def commits_unheld(self, since: list[int | None]) -> bool:
         """Return whether a commit has a partition that the member does not hold. Kafka lacks this check.
 
         A member keeps its epoch between two revocations, so the epoch alone does not fence a late commit.
         """
-        return request.owned_only and None in since
+        return isinstance(since, _OwnedOnly) and None in since
 
     @staticmethod
     def fetch_error(group: ConsumerGroup, request: OffsetFetchRequest) -> str | None:

@@ -28,6 +28,17 @@ def test_a_loyal_majority_that_granted_a_pre_vote():
     assert history.rules() == ["LeaderStability"]
 
 
+def test_the_followers_of_a_resigned_leader_may_grant_a_pre_vote():
+    for resigned_epoch, rules in ((4, []), (3, ["LeaderStability"])):
+        history = WrittenHistory()
+        history.state(1, "resigned", resigned_epoch, leader=1)
+        for voter in (2, 3):
+            history.state(voter, "follower", 4, leader=1)
+            history.high_watermark(voter, 1, 4, "follower")
+        history.state(1, "candidate", 5)
+        assert [violation.rule for violation in history.violations("LeaderStability")] == rules
+
+
 def test_a_follower_that_had_not_fetched_yet_may_grant_a_pre_vote():
     history = WrittenHistory()
     history.state(1, "leader", 4)

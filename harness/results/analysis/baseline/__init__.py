@@ -1,0 +1,1 @@
+"""Compares runs with a plugin's change with their baselines: the same specs without the change."""

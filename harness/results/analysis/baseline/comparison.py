@@ -1,0 +1,143 @@
+"""Adds up pairs of a baseline and a changed run, and says whether their difference is more than chance.
+
+A change shifts the timing of everything after its first decision, so even a harmless one makes single seeds better or
+worse. The sign test asks how likely the numbers of better and worse seeds are if a coin decides for each.
+"""
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Self
+
+from fencepost.harness.results.analysis.baseline.measures import Measure
+
+#: A difference is more than chance below this p-value. It is low because nine measures are tested at once.
+SIGNIFICANCE = 0.01
+#: The plot has the first seeds only.
+MOST_POINTS = 500
+
+#: The figures of one seed: measure -> (the baseline's, the changed run's).
+Figures = Mapping[Measure, tuple[int, int]]
+
+
+class Point(NamedTuple):
+    """One measure of one seed."""
+
+    seed: int
+    baseline: int
+    changed: int
+
+    @property
+    def increase(self) -> int:
+        return self.changed - self.baseline
+
+
+@dataclass(slots=True)
+class MeasureTotals:
+    """One measure over the seeds in which both runs have it.
+
+    baseline, changed: the sums.
+    better, worse: the numbers of seeds in which the changed run has less, and more.
+    worst: the seed with the largest increase, if any has one.
+    """
+
+    seeds: int = 0
+    baseline: int = 0
+    changed: int = 0
+    better: int = 0
+    worse: int = 0
+    worst: Point | None = None
+    points: list[Point] = field(default_factory=list)
+
+    def add(self, point: Point) -> None:
+        """Count one seed."""
+        self.seeds += 1
+        self.baseline += point.baseline
+        self.changed += point.changed
+        self.better += point.increase < 0
+        self.worse += point.increase > 0
+        if point.increase > (self.worst.increase if self.worst else 0):
+            self.worst = point
+        if len(self.points) < MOST_POINTS:
+            self.points.append(point)
+
+    @property
+    def p_value(self) -> float:
+        """The result of the two-sided sign test."""
+        tosses, fewer = self.better + self.worse, min(self.better, self.worse)
+        # Logarithms, because a soak has too many seeds for exact binomial coefficients.
+        all_orders = math.lgamma(tosses + 1) - tosses * math.log(2)
+        tail = sum(math.exp(all_orders - math.lgamma(n + 1) - math.lgamma(tosses - n + 1)) for n in range(fewer + 1))
+        return min(1.0, 2 * tail)
+
+    @property
+    def result(self) -> str:
+        """The direction, if it is more than chance: `better` or `worse`. Otherwise `same` or `may be chance`."""
+        if not self.better and not self.worse:
+            return "same"
+        if self.p_value >= SIGNIFICANCE:
+            return "may be chance"
+        return "better" if self.better > self.worse else "worse"
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the totals as `--json` has them."""
+        return {
+            **{name: getattr(self, name) for name in _COUNTS},
+            "p_value": float(f"{self.p_value:.3g}"),
+            "result": self.result,
+            "worst": self.worst and self.worst._asdict(),
+            "points": list(map(list, self.points)),
+        }
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read the result of `to_data`."""
+        totals = cls(points=[Point(*map(int, point)) for point in data["points"]])
+        totals.worst = data["worst"] and Point(**data["worst"])
+        for name in _COUNTS:
+            setattr(totals, name, int(data[name]))
+        return totals
+
+
+_COUNTS = ("seeds", "baseline", "changed", "better", "worse")
+
+
+@dataclass(slots=True)
+class Comparison:
+    """The changed runs of a command beside their baselines. It is false until it has a pair."""
+
+    pairs: int = 0
+    measures: dict[Measure, MeasureTotals] = field(default_factory=dict)
+
+    def __bool__(self) -> bool:
+        return self.pairs > 0
+
+    @classmethod
+    def of(cls, seed: int, figures: Figures) -> Self:
+        """Return the comparison of a single run."""
+        comparison = cls()
+        comparison.add(seed, figures)
+        return comparison
+
+    def add(self, seed: int, figures: Figures) -> None:
+        """Count one seed. It has no figures if it has no change, or if one of its runs did not finish."""
+        if figures:
+            self.pairs += 1
+            for measure, both in figures.items():
+                self.measures.setdefault(measure, MeasureTotals()).add(Point(seed, *both))
+
+    def in_order(self) -> list[tuple[Measure, MeasureTotals]]:
+        """Return the measures in the order of the tables."""
+        return [(measure, self.measures[measure]) for measure in Measure if measure in self.measures]
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the field `baseline` of `--json`."""
+        return {"pairs": self.pairs, "measures": {name.value: totals.to_data() for name, totals in self.in_order()}}
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any] | None) -> Self:
+        """Read the result of `to_data`. Measures that a later release has added are ignored."""
+        if not data:
+            return cls()
+        stored = data["measures"]
+        return cls(data["pairs"], {name: MeasureTotals.from_data(stored[name]) for name in Measure if name in stored})

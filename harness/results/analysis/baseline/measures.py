@@ -1,0 +1,117 @@
+"""The figures by which a run with a change is compared with its baseline. In each of them, less is better."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from enum import StrEnum
+
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Count
+from fencepost.harness.results.analysis.outages.measurement import CONTROLLER, LEADER, SHORTEST_US, Outage, outages
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.header import Header
+
+
+class Measure(StrEnum):
+    """One figure of a run. The values are the names in JSON."""
+
+    LOST_RECORDS = "lost_records"
+    LOST_OFFSETS = "lost_offsets"
+    UNREAD_RECORDS = "unread_records"
+    WRITE_DOWNTIME = "write_downtime_us"
+    LEADER_FAILOVER = "leader_failover_us"
+    CONTROLLER_FAILOVER = "controller_failover_us"
+    LEADER_ELECTIONS = "leader_elections"
+    CONTROLLER_ELECTIONS = "controller_elections"
+    ISR_CHANGES = "isr_changes"
+
+    @property
+    def is_time(self) -> bool:
+        return self.endswith("_us")
+
+    @property
+    def words(self) -> str:
+        """The name in tables: "lost records"."""
+        own = {Measure.WRITE_DOWNTIME: "downtime of writes", Measure.ISR_CHANGES: "ISR changes"}
+        return own.get(self, self.removesuffix("_us").replace("_", " "))
+
+
+#: The measures of which more than the baseline's is always shown, with what they count.
+LOSSES = {
+    Measure.LOST_RECORDS: "acknowledged record",
+    Measure.LOST_OFFSETS: "committed offset",
+}
+
+
+def measured(header: Header, events: Sequence[Event], claims: Iterable[Claim]) -> dict[Measure, int]:
+    """Return the figures of a finished run. One is left out if the run lacks its subject, such as a failover."""
+    counts = {claim.id: claim.counts for claim in claims}
+    records = counts.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS))
+    offsets = counts.get(ClaimId(ClaimKind.COMMITTED_OFFSETS))
+    all_outages = outages(header, events, shortest_us=1)
+    figures = {
+        Measure.LOST_RECORDS: records[Count.LOST] + records[Count.EXPECTED_LOSSES] if records else 0,
+        Measure.LOST_OFFSETS: offsets[Count.LOST] + offsets[Count.EXPECTED_LOSSES] if offsets else 0,
+        Measure.UNREAD_RECORDS: records[Count.NOT_READ] if records else 0,
+        Measure.WRITE_DOWNTIME: write_downtime_us(events),
+        Measure.LEADER_FAILOVER: _mean_us(all_outages, LEADER),
+        Measure.CONTROLLER_FAILOVER: _mean_us(all_outages, CONTROLLER),
+        Measure.LEADER_ELECTIONS: _leader_elections(events),
+        Measure.CONTROLLER_ELECTIONS: max(0, sum(isinstance(event, ev.ControllerClaimed) for event in events) - 1),
+        Measure.ISR_CHANGES: _isr_changes(events),
+    }
+    return {measure: figure for measure, figure in figures.items() if figure is not None}
+
+
+def write_downtime_us(events: Sequence[Event]) -> int | None:
+    """Return how long the clients' writes to some partition stalled or failed. None if no client has written.
+
+    Only the clients' operations count, because a change may refuse writes in a state in which Kafka takes them.
+    """
+    waits = sorted(_waits_for_acknowledgement(events))
+    total_us = until_us = 0
+    for from_us, to_us in waits:
+        if to_us - from_us >= SHORTEST_US:
+            total_us += max(0, to_us - max(from_us, until_us))
+            until_us = max(until_us, to_us)
+    return total_us if waits else None
+
+
+def _waits_for_acknowledgement(events: Sequence[Event]) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each write. A failed one lasts until its partition acknowledges another."""
+    invoked_us: dict[int, int] = {}
+    failing_since_us: dict[str, int] = {}
+    for event in events:
+        if not isinstance(event, ev.Produce) or not event.acks:
+            continue
+        if event.type == INVOKE:
+            invoked_us[event.process] = event.time_us
+            continue
+        began_us = invoked_us.pop(event.process, event.time_us)
+        began_us = min(began_us, failing_since_us.pop(event.key, began_us))
+        if event.type != OK:
+            failing_since_us[event.key] = began_us
+        yield began_us, event.time_us
+
+
+def _mean_us(all_outages: Iterable[Outage], service: str) -> int | None:
+    lengths_us = [outage.length_us for outage in all_outages if outage.what == service]
+    return sum(lengths_us) // len(lengths_us) if lengths_us else None
+
+
+def _leader_elections(events: Sequence[Event]) -> int:
+    """Count the leader epochs in which a broker has led, without the first one of each partition."""
+    epochs = {(event.topic_id, event.key, event.leader_epoch) for event in events if isinstance(event, ev.LeaderStart)}
+    return len(epochs) - len({epoch[:2] for epoch in epochs})
+
+
+def _isr_changes(events: Sequence[Event]) -> int:
+    """Count how often a partition's newest leader has learned of an ISR with other members."""
+    latest: dict[object, tuple[int, set[int]]] = {}
+    changes = 0
+    for event in events:
+        if isinstance(event, ev.LeaderStart | ev.IsrChanged):
+            partition, members = (event.topic_id, event.key), set(event.isr)
+            epoch, before = latest.get(partition, (event.leader_epoch, members))
+            if event.leader_epoch >= epoch:
+                changes += members != before
+                latest[partition] = event.leader_epoch, members
+    return changes

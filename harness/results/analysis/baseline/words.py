@@ -1,0 +1,24 @@
+"""Puts a comparison with the baseline into words, for the terminal and for the campaign's page."""
+
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
+from fencepost.histories.text.plurals import count
+
+
+def figure_words(measure: Measure, total: int, seeds: int = 1) -> str:
+    """Format a measure over so many seeds: the mean of a time, or the sum of a number."""
+    if not measure.is_time:
+        return f"{total:,}"
+    mean_us = total / seeds
+    return f"{mean_us / 1_000_000:.2f} s" if mean_us >= 995_000 else f"{mean_us / 1_000:.0f} ms"
+
+
+def more_loss_lines(comparison: Comparison) -> list[str]:
+    """Return a sentence on each kind of data of which a changed run has lost more than its baseline."""
+    lines = []
+    for measure, totals in comparison.in_order():
+        if measure in LOSSES and (worst := totals.worst) is not None:
+            others = f"; it loses more in {totals.worse:,} of {count(totals.seeds, 'seed')}" if totals.seeds > 1 else ""
+            lost = count(worst.changed, LOSSES[measure])
+            lines.append(f"seed {worst.seed} loses {lost} with the change, and {worst.baseline:,} without it{others}")
+    return lines

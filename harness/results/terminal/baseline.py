@@ -1,0 +1,34 @@
+"""The table that shows the runs with a plugin's change beside their baselines."""
+
+from collections.abc import Callable
+
+from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
+from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
+
+
+def add_comparison(
+    screen: Screen, comparison: Comparison, has_failed: bool, rerun: Callable[[int], str] | None = None
+) -> None:
+    """Add any loss beyond the baseline's, and the table. Beside a violation, only --verbose has the table.
+
+    rerun: returns the command that runs one seed again.
+    """
+    if not comparison:
+        return
+    screen.listed("more loss", more_loss_lines(comparison), style="yellow")
+    worst = [totals.worst for measure, totals in comparison.in_order() if measure in LOSSES and totals.worst]
+    if worst and rerun is not None:
+        screen.command("see it", rerun(worst[0].seed))
+    is_series = comparison.pairs > 1
+    lines = [f"{'compared with baseline':<22}{'Kafka':>9}{'changed':>9}" + ("  better  worse" if is_series else "")]
+    for measure, totals in comparison.in_order():
+        if measure is not Measure.UNREAD_RECORDS or totals.baseline or totals.changed:
+            both = "".join(
+                f"{figure_words(measure, one, totals.seeds):>9}" for one in (totals.baseline, totals.changed)
+            )
+            seeds = f"{totals.better:>8,}{totals.worse:>7,}  {totals.result}" if is_series else ""
+            lines.append(f"{measure.words:<22}{both}{seeds}")
+    screen.block([f"  {line}" for line in lines], Rank.VERBOSE if has_failed else Rank.ALWAYS)
