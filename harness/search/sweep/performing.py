@@ -24,6 +24,7 @@ from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
 from fencepost.harness.simulation.early_heal import healed_at
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.nemesis.core.events import SYNCED
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -70,7 +71,9 @@ class CaseRun:
 
     def _outcome(self, policy: StorePolicy) -> SeedOutcome:
         copied = None
-        if self.fault is not None and self.heal_us is None and forking.CAN_FORK and not policy.keeps_all:
+        # A plugin's change is compared with a baseline, which needs whole runs.
+        needs_whole_run = policy.keeps_all or change_names(self.beginning.spec.plugins) or not forking.CAN_FORK
+        if self.fault is not None and self.heal_us is None and not needs_whole_run:
             try:
                 copied = forking.run_in_fork(self._in_copy, _begun(self.beginning))
             except forking.ForkError as error:
@@ -81,7 +84,7 @@ class CaseRun:
         spec = self.beginning.spec if self.heal_us is None else healed_at(self.beginning.spec, self.heal_us)
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = SpecRun(spec, self.config.sought if self.config.search_only else None, is_search=True)
-        result = run.result()
+        result = run.result(repeats=self.fault is None)
         name_flaws(result)
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):

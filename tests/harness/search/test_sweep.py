@@ -9,6 +9,7 @@ from itertools import islice
 import pytest
 from browser import tab
 from command_line import in_process
+from locations import ROOT
 
 from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
 from fencepost.harness.results.runs.replay import stored_spec
@@ -28,7 +29,7 @@ from fencepost.histories.vocabulary import Injected
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
 
-QUORUM_LEADER = FAILOVERS["kraft"][0]
+QUORUM_LEADER, BROKER_RESTART = FAILOVERS["kraft"][0], FAILOVERS["kraft"][4]
 DEFAULT = RunSpec(0, draws_cluster=True)
 
 
@@ -215,3 +216,22 @@ def test_the_page_has_a_grid_that_leads_to_a_failing_case(fencepost, one_failove
             assert browser.overflow() == 0
         browser.follow(".swept a.seed")
         assert "INVALID" in browser.value("document.body.textContent")
+
+
+def test_a_sweep_refutes_the_change_of_a_plugin(monkeypatch, tmp_path):
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (BROKER_RESTART,)})
+    sweep = FailoverSweep(DEFAULT.with_plugins([ROOT / "examples" / "proposal" / "proposal.py"]), "pause")
+    del sweep.cases[4:]
+    [failure] = campaign_of(sweep, tmp_path, until_failure=True).found()
+    assert failure.first_rule == "LeaderCandidateCompleteness"
+
+
+@pytest.mark.soak
+def test_a_sweep_on_dask_has_the_results_of_a_local_one(fencepost, one_step, tmp_path):
+    pytest.importorskip("distributed")
+    command = ("campaign", "--sweep", "--faults", "kill,pause", "--jobs", 1, "--json", "--keep", "all")
+    local = json.loads(fencepost(*command, "--store", tmp_path / "local")[1])
+    remote = json.loads(fencepost(*command, "--store", tmp_path / "remote", "--dask", "local")[1])
+    assert (remote["verdict"], remote["digest"]) == ("valid", local["digest"])
+    assert remote["sweep"]["runs"] == local["sweep"]["runs"]
+    assert len(local["sweep"]["runs"]) == 3

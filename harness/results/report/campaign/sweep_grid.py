@@ -91,7 +91,9 @@ class SweepGrid(NamedTuple):
             )
 
         def grid(failover: FailoverGrid) -> dict[str, Any]:
-            names = dict.fromkeys(name for step in failover.steps for name in step.cases.values())
+            # The failovers of a schedule share one run without a further fault. It has the name of the first.
+            alone = failover.name if failover.name in self.states else None
+            names = {name for step in failover.steps for name in step.cases.values()} | {alone}
             rows = [
                 {
                     "time_us": int(step.time_us),
@@ -100,7 +102,8 @@ class SweepGrid(NamedTuple):
                 }
                 for step in failover.steps
             ]
-            return {"title": str(failover.title), "totals": Counter(self.states[name] for name in names), "rows": rows}
+            totals = Counter(state for name, state in self.states.items() if name in names)
+            return {"title": str(failover.title), "totals": totals, "alone": cell(alone), "rows": rows}
 
         return {
             "kinds": list(map(str, self.kinds)),

@@ -108,9 +108,9 @@ function untriedLists({lines, lists}) {
   return [element("p", {}, "Each selected kind of fault, operation, fencing check and rule came up at least once.")];
 }
 
-function failoverGrid({title, totals, rows}, kinds) {
-  const cell = one =>
-    element("td", {}, one && seedSquare({state: one.state, title: `${one.name}: ${one.state}`, report: one.report}));
+function failoverGrid({title, totals, alone, rows}, kinds) {
+  const cell = (one, colspan = 1) =>
+    element("td", {colspan}, one && seedSquare({state: one.state, title: `${one.name}: ${one.state}`, report: one.report}));
   const row = (step, index) =>
     element(
       "tr",
@@ -118,13 +118,14 @@ function failoverGrid({title, totals, rows}, kinds) {
       element("td", {class: "facts"}, index + 1),
       element("td", {class: "facts"}, seconds(step.time_us)),
       element("th", {scope: "row"}, step.words),
-      ...step.cells.map(cell),
+      ...step.cells.map(one => cell(one)),
     );
   const heads = ["Step", "Time", "What happens", ...kinds].map(name => element("th", {scope: "col"}, name));
+  const first = alone && element("tr", {}, element("td", {colspan: 3}, "Without a further fault"), cell(alone, kinds.length));
   const states = Object.entries(totals).map(([state, total]) => `${number(total)} ${state}`);
   const grid = folded(
     `${title}: ${counted(rows.length, "step")}; ${states.join(", ") || "it did not happen"}`,
-    element("div", {class: "swept"}, element("table", {}, element("tr", {}, ...heads), ...rows.map(row))),
+    element("div", {class: "swept"}, element("table", {}, element("tr", {}, ...heads), first, ...rows.map(row))),
   );
   grid.open = Boolean(totals.invalid || totals.unknown);
   return grid;
