@@ -223,7 +223,7 @@ def test_a_sweep_refutes_the_change_of_a_plugin(monkeypatch, tmp_path):
     sweep = FailoverSweep(DEFAULT.with_plugins([ROOT / "examples" / "proposal" / "proposal.py"]), "pause")
     del sweep.cases[4:]
     [failure] = campaign_of(sweep, tmp_path, until_failure=True).found()
-    assert failure.first_rule == "LeaderCandidateCompleteness"
+    assert failure.first_rule == "WeakIsr"
 
 
 @pytest.mark.soak
