@@ -24,7 +24,8 @@ def render() -> str:
             parts += [code(signature(name, method)), from_docstring(inspect.getdoc(method) or "")]
     parts += [
         "## Arguments",
-        "The requests and responses among these are also for `host.on`.",
+        "The requests and responses among these are also for `host.on`. A follower's `FetchRequest`s travel in the "
+        "`partitions` of a `FollowerFetchRequest`.",
         "\n".join(f"- `{name}`: {names_in_code(fields.split())}" for name, fields in ARGUMENTS.items()),
     ]
     for cls in (plugin.Election, plugin.Host, plugin.RunInfo, plugin.Stream):

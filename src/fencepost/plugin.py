@@ -25,7 +25,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.image import BrokerRegistration, PartitionRegistration
 from fencepost.model.metadata.leader_election import Election, LeaderElection
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse
-from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.zk_controller.broker_events import BrokerEvents, PartitionState
 from fencepost.model.protocol.group import OffsetCommitRequest
@@ -46,7 +46,7 @@ __all__ = [
     "BrokerHeartbeatResponse",
     "EndQuorumEpochRequest",
     "FetchRequest",
-    "FetchResponse",
+    "FollowerFetchRequest",
     "PartitionState",
     "RaftFetchRequest",
     "ReplicaManager",

@@ -92,6 +92,17 @@ def never(events, check):
     assert "quiet-end" in words.partition("without it, at")[2]
 
 
+@pytest.mark.soak
+def test_a_change_that_relies_on_a_repair_is_unknown() -> None:
+    source = f"""{LAST}
+class Relies(Partition):
+ def counts_for_high_watermark(self, replica):
+  return not self.metadata_replaces_isr(self.partition_epoch) and super().counts_for_high_watermark(replica)"""
+    result = run_with(source)
+    assert result.verdict == "unknown"
+    assert any("only the repair of ISR-EQUAL-EPOCH, which Kafka 4.0.0 lacks" in gap.message for gap in result.gaps)
+
+
 KNOWN = "LeaderCandidateCompleteness"
 
 

@@ -50,7 +50,7 @@ def test_a_message_is_copied_answered_and_dropped_by_a_fault(mode: str, capsys: 
 def test_a_node_observes_only_its_own_messages_and_shares_its_state(capsys: pytest.CaptureFixture[str]) -> None:
     source = (
         STARTS
-        + """  self.host.on(FetchRequest, self._note)
+        + """  self.host.on(FollowerFetchRequest, self._note)
  def _note(self, fetch, sender): self.host.state.setdefault("from", set()).add(sender)
 class Reads(Partition):
  def is_lagging(self, follower):

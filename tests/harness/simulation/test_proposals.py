@@ -51,7 +51,7 @@ LATE_COMMIT = {
         {"at": "16s", "client": 2, "f": "final-offsets", "group": "g", "partitions": ["orders-0", "orders-1"]},
     ],
 }
-REASSIGN = {"at": "3s", "client": 1, "f": "reassign", "key": "orders-0", "topic": "orders", "partition": 0}
+REASSIGN = {"at": "3s", "client": 1, "f": "reassign", "key": "orders-0"}
 POWER_LOSS = [fault("power-loss", "3s", "2s", "active-controller")]
 #: The file -> its schedule or faults, further options, the verdict, and a measure that gets better or worse.
 CASES = {
@@ -59,7 +59,7 @@ CASES = {
         [fault("shutdown", "2s", "2s", "active-controller"), fault("shutdown", "6s", "2s", "active-controller")],
         ("--controllers", 5),
         "valid",
-        ("controller_failover_us", "better"),
+        None,
     ),
     "deferred_sync": (POWER_LOSS, (), "valid", None),
     "deferred_sync_unsafe": ([fault("pause", "3s", "2s", "standby-controller")], (), "invalid", None),

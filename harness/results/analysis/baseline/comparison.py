@@ -104,10 +104,14 @@ _COUNTS = ("seeds", "baseline", "changed", "better", "worse")
 
 @dataclass(slots=True)
 class Comparison:
-    """The changed runs of a command beside their baselines. It is false until it has a pair."""
+    """The changed runs of a command beside their baselines. It is false until it has a pair.
+
+    cases: in a sweep, the names of the cases by the numbers that stand for their seeds.
+    """
 
     pairs: int = 0
     measures: dict[Measure, MeasureTotals] = field(default_factory=dict)
+    cases: dict[int, str] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return self.pairs > 0
@@ -119,12 +123,22 @@ class Comparison:
         comparison.add(seed, figures)
         return comparison
 
-    def add(self, seed: int, figures: Figures) -> None:
+    def add(self, seed: int, figures: Figures, case: str | None = None) -> None:
         """Count one seed. It has no figures if it has no change, or if one of its runs did not finish."""
         if figures:
             self.pairs += 1
+            self.cases |= {} if case is None else {seed: case}
             for measure, both in figures.items():
                 self.measures.setdefault(measure, MeasureTotals()).add(Point(seed, *both))
+
+    @property
+    def noun(self) -> str:
+        """What one pair is: a seed or a case."""
+        return "case" if self.cases else "seed"
+
+    def name_of(self, seed: int) -> str:
+        """Return the name of a case, or "seed 7"."""
+        return self.cases.get(seed, f"seed {seed}")
 
     def in_order(self) -> list[tuple[Measure, MeasureTotals]]:
         """Return the measures in the order of the tables."""
@@ -132,7 +146,9 @@ class Comparison:
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `baseline` of `--json`."""
-        return {"pairs": self.pairs, "measures": {name.value: totals.to_data() for name, totals in self.in_order()}}
+        measures = {name.value: totals.to_data() for name, totals in self.in_order()}
+        cases = {"cases": {str(number): name for number, name in self.cases.items()}} if self.cases else {}
+        return {"pairs": self.pairs, "measures": measures, **cases}
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any] | None) -> Self:
@@ -140,4 +156,5 @@ class Comparison:
         if not data:
             return cls()
         stored = data["measures"]
-        return cls(data["pairs"], {name: MeasureTotals.from_data(stored[name]) for name in Measure if name in stored})
+        measures = {name: MeasureTotals.from_data(stored[name]) for name in Measure if name in stored}
+        return cls(data["pairs"], measures, {int(number): str(name) for number, name in data.get("cases", {}).items()})

@@ -18,7 +18,9 @@ def more_loss_lines(comparison: Comparison) -> list[str]:
     lines = []
     for measure, totals in comparison.in_order():
         if measure in LOSSES and (worst := totals.worst) is not None:
-            others = f"; it loses more in {totals.worse:,} of {count(totals.seeds, 'seed')}" if totals.seeds > 1 else ""
-            lost = count(worst.changed, LOSSES[measure])
-            lines.append(f"seed {worst.seed} loses {lost} with the change, and {worst.baseline:,} without it{others}")
+            lost = f"{comparison.name_of(worst.seed)} loses {count(worst.changed, LOSSES[measure])}"
+            others = f"; it loses more in {totals.worse:,} of {count(totals.seeds, comparison.noun)}"
+            lines.append(
+                f"{lost} with the change, and {worst.baseline:,} without it{others if totals.seeds > 1 else ''}"
+            )
     return lines

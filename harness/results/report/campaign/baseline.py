@@ -26,13 +26,15 @@ def baseline_section(comparison: Comparison) -> dict[str, Any] | None:
             ]
             for measure, totals in measures
         ],
-        "plots": [_plot(measure, totals) for measure, totals in measures if totals.baseline or totals.changed],
-        "method": f"{count(comparison.pairs, 'seed')}, each with and without the change. Numbers are sums, and times "
-        f"are means. A result is better or worse if the sign test gives p < {SIGNIFICANCE}.",
+        "plots": [
+            _plot(comparison, measure, totals) for measure, totals in measures if totals.baseline or totals.changed
+        ],
+        "method": f"{count(comparison.pairs, comparison.noun)}, each with and without the change. Numbers are sums, "
+        f"and times are means. A result is better or worse if the sign test gives p < {SIGNIFICANCE}.",
     }
 
 
-def _plot(measure: Measure, totals: MeasureTotals) -> dict[str, Any]:
+def _plot(comparison: Comparison, measure: Measure, totals: MeasureTotals) -> dict[str, Any]:
     shown = list(dict.fromkeys([*totals.points, *filter(None, [totals.worst])]))
     words = partial(figure_words, measure)
     largest = max([1, *(max(point.baseline, point.changed) for point in shown)])
@@ -41,7 +43,11 @@ def _plot(measure: Measure, totals: MeasureTotals) -> dict[str, Any]:
         "largest": largest,
         "largest_words": words(largest),
         "points": [
-            {"baseline": baseline, "changed": changed, "words": f"seed {seed}: {words(baseline)} to {words(changed)}"}
+            {
+                "baseline": baseline,
+                "changed": changed,
+                "words": f"{comparison.name_of(seed)}: {words(baseline)} to {words(changed)}",
+            }
             for seed, baseline, changed in shown
         ],
     }
