@@ -18,6 +18,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
 _OWN_LOG = "another metadata log was in use"
+_PRE_VOTE = "fencepost.raft.prevote"
 _STABILITY = ("NoNeedlessDisruption", "LeaderStability")
 #: These demand that running nodes form a cluster in time, without waiting for the end of the run.
 _IN_TIME = (
@@ -38,6 +39,7 @@ _READERS = {
     "broker.session.timeout.ms": ("NoEarlyTimeout", "NoSpuriousFencing", "NoNeedlessDisruption"),
     "broker.heartbeat.interval.ms": ("NoNeedlessDisruption",),
     "controller.quorum.*": ("StaleLeaderBoundedTime", "VoterAdditionEnds", *_STABILITY),
+    _PRE_VOTE: _STABILITY,
     "replica.*.ms": ("NoEarlyTimeout", "LaggingFollowerRemoved", "NoNeedlessDisruption"),
     "zookeeper.session.timeout.ms": ("NoNeedlessDisruption",),
     "tickTime": ("NoNeedlessDisruption",),
@@ -153,7 +155,9 @@ class Suspensions:
         if is_apart or file.cluster != self._cluster:
             self._update(file.node, _OWN_LOG, (*_OF_ONE_LOG, *_IN_TIME), file)
         self._files[file.node] = file
-        for name in file.properties:
+        for name, value in file.properties.items():
+            if (name, value) == (_PRE_VOTE, "true"):
+                continue  # It only makes elections rarer.
             rules = [rule for pattern, rules in _READERS.items() if fnmatchcase(name, pattern) for rule in rules]
             self._update(file.node, f"{name} differs", rules, file)
         self._compare_lists(file)

@@ -335,6 +335,9 @@ class MetadataView(EventRouter):
                 self._remove_topic(offset, fields["topic_id"], event, changes)
             case "ConfigRecord":
                 self._configs[fields["resource_type"], fields["resource_name"], fields["name"]] = fields["value"]
+            case "FeatureLevelRecord" if fields["name"] == "eligible.leader.replicas.version":
+                self._properties = {**self._properties, "eligible.leader.replicas.enable": str(fields["level"] > 0)}
+                return False
             case "ZkMigrationStateRecord":
                 self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
             case "ZkBrokerRecord":

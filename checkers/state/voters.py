@@ -54,7 +54,8 @@ class VoterSets(EventRouter):
         return self._lost_among(self._by_node.get(node, self._in_force))
 
     def _lost_among(self, voters: dict[int, list[Any]]) -> tuple[int, ...]:
-        return tuple(voter for voter, named in voters.items() if named and self._own.get(voter, named) != named)
+        # Until an upgrade of kraft.version, a voter has no directory.
+        return tuple(voter for voter, named in voters.items() if any(named) and self._own.get(voter, named) != named)
 
     def of(self, node: int) -> tuple[int, ...]:
         """Return the voter set that a controller uses."""

@@ -4,15 +4,19 @@ from dataclasses import replace
 
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cluster_files.described.description import Description
-from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters, with_own_settings
+from fencepost.harness.cluster_files.described.own_settings import with_own_settings
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole
-from fencepost.harness.simulation.procedures.reading import StepReader, setting_text
+from fencepost.harness.simulation.procedures.reading import StepReader, read_metadata_level, setting_text
+from fencepost.harness.simulation.procedures.releases import other_release
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.model.configuration.features import settings_at
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, version_of
-from fencepost.model.configuration.releases import nearest_release
+from fencepost.model.configuration.releases import TABLE, nearest_release
 from fencepost.model.procedures.steps import Procedure
+
+_NEXT_MAJOR = (int(max(TABLE)[0]) + 1, 0)
 
 
 def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> SimulationOptions:
@@ -28,9 +32,13 @@ def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> Simu
     if reader.take("dynamic_quorum", is_a(bool, "true or false"), False):
         settings = {DYNAMIC_QUORUM: True, **settings}
     release = reader.take("release", is_a(str, 'a text such as "3.9"'), None)
+    if (level := reader.take("metadata_version", lambda _: None, None)) is not None:
+        settings = settings_at(read_metadata_level(level, f"{schedule.source}: metadata_version")) | settings
     reader.finish()
-    if release is not None and version_of(release) is None:
-        raise InputError(f'{schedule.source}: release is {release!r:.60}; it must be one of Kafka, such as "3.9"')
+    if release is not None and not (0, 8) <= (version_of(release) or ()) < _NEXT_MAJOR:
+        raise InputError(
+            f'{schedule.source}: release is {release!r:.60}; it must be one of Apache Kafka, such as "3.9"'
+        )
     if options.files or options.bootstrap_server:
         return options
     version = version_of(release)
@@ -38,7 +46,8 @@ def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> Simu
         options,
         **{name: getattr(options, name) or number for name, number in counts.items()},
         combined=options.combined or is_combined,
-        kafka_version=options.kafka_version or (nearest_release(version, {}).name if version else None),
+        kafka_version=options.kafka_version
+        or (nearest_release(version, {}).name if version and other_release(release) else release),
         broker_property=(
             *(f"{name}={setting_text(value)}" for name, value in settings.items()),
             *options.broker_property,
@@ -53,10 +62,15 @@ def with_procedure(
     reader = StepReader(schedule.source)
     typed = [setting.partition("=")[0].strip() for setting in options.broker_property]
     procedure = with_own_settings(Procedure(reader.read(schedule.data["steps"])), description, spec, typed)
-    if not description.nodes and not options.kafka_version:
-        release = schedule.data.get("cluster", {}).get("release")
-        procedure = replace(procedure, checks_stored_voters=checks_stored_voters(release))
+    cluster = {} if options.files or options.bootstrap_server else schedule.data.get("cluster", {})
+    written = cluster.get("release")
+    procedure = replace(procedure, other_release=other_release(options.kafka_version or written or description.release))
+    if (level := cluster.get("metadata_version")) is not None:
+        procedure = replace(procedure, metadata_version=read_metadata_level(level, schedule.source))
     notes = [f"to edit this procedure, copy {schedule.source}"] if schedule.is_example else []
+    if written and procedure.other_release:
+        nearest = nearest_release(version_of(written) or (0, 0), {}).name
+        notes.append(f"{schedule.source}: Kafka {written:.60} is not simulated; the cluster behaves as {nearest}")
     if reader.not_modelled:
         notes.append(f"{schedule.source}: not modelled, so not tested: {', '.join(reader.not_modelled)}")
     return replace(

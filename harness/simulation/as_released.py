@@ -23,8 +23,10 @@ def as_released(spec: RunSpec, doubts_model: bool = False) -> RunSpec:
     """
     if spec.release is None and spec.workload_kind == SHARE:
         raise InputError("--as-released: share groups need Kafka 4.1 or later; name the release with --kafka-version")
-    release = exact_release(replace(spec, flaws=()))
-    flaws = [flaw for flaw in flaws_of(release, spec.mode) if flaw.is_repaired and flaw.is_simulated]
+    # In an upgrade, each node takes those of its own release.
+    releases = [exact_release(replace(spec, flaws=())), *(spec.procedure.releases if spec.procedure else ())]
+    found = {flaw.bug.bug_id: flaw for release in releases for flaw in flaws_of(release, spec.mode)}
+    flaws = [flaw for flaw in found.values() if flaw.is_repaired and flaw.is_simulated]
     doubted = [flaw.bug.bug_id for flaw in flaws if doubts_model and flaw.affected.evidence is Evidence.MODEL]
     return replace(spec, flaws=tuple(flaw.bug.bug_id for flaw in flaws), doubted_flaws=tuple(doubted))
 

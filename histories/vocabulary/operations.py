@@ -343,6 +343,13 @@ class UnregisterBroker(Administration, f="unregister-broker", key="node id"):
     """Removes a broker's registration. KRaft only."""
 
 
+class UpdateFeature(Administration, f="update-feature", key="feature"):
+    """A step of a procedure asks for the level `value` of a feature. `name` is `upgrade` or `downgrade`."""
+
+    name: str = ""
+    value_: str = ""
+
+
 class AddController(Administration, f="add-controller", key="node id"):
     """Adds a voter to the quorum. KRaft only. `directory` is the id of its log directory."""
 

@@ -58,7 +58,8 @@ class NodeConfigured(Observation, f="node-configured", section=Section.PROCESSES
 
     `roles` has `broker`, `controller` or `zookeeper`. `voters` is its list of the static quorum's voters or of the
     ensemble's servers. `cluster` differs between nodes that have another cluster id or chroot. `properties` and
-    `timing` have the values in which its file differs from the header's fields of those names.
+    `timing` have the values in which its file differs from the header's fields of those names. `release` is
+    its release of Kafka, if the procedure changes a release or a feature level.
     """
 
     roles: Sequence[str]
@@ -66,6 +67,7 @@ class NodeConfigured(Observation, f="node-configured", section=Section.PROCESSES
     cluster: str
     properties: Mapping[str, str]
     timing: Mapping[str, int | None]
+    release: str = ""
 
 
 class DiskFormatted(Observation, f="disk-formatted", section=Section.PROCESSES):

@@ -41,6 +41,7 @@ _ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
     "elect-leader": ("ALTER", "cluster", None),
     "reassign": ("ALTER", "cluster", None),
     "unregister-broker": ("ALTER", "cluster", None),
+    "update-feature": ("ALTER", "cluster", None),
     "describe-quorum": ("DESCRIBE", "cluster", None),
     "add-controller": ("ALTER", "cluster", None),
     "remove-controller": ("ALTER", "cluster", None),

@@ -7,11 +7,16 @@ Raft elections between 3.9.0 and 4.4.0.
 
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.configuration.features import WITH_DYNAMIC_QUORUM
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
 from fencepost.model.controller.result import Evidence
 from fencepost.model.metadata.image import BrokerRegistration
+from fencepost.model.procedures.nodes import ConfiguredReplica
+from fencepost.model.procedures.storage_tool import StorageTool
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
+from fencepost.model.raft.core import UNATTACHED
+from fencepost.model.raft.replica import RaftReplica
 
 
 class WaitsForEveryReplica(PartitionChangeBuilder):
@@ -39,6 +44,31 @@ class FencedMayBeReplaced(ClusterControl):
     def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
         if not existing.fenced:
             super()._note_live_predecessor(evidence, existing, now_us)
+
+
+class PassiveVoter(RaftReplica):
+    """A voter without a leader does not ask for one. That matters only if the files differ, as in a procedure."""
+
+    def _any_server(self) -> int | None:
+        is_passive = isinstance(self, ConfiguredReplica) and self.is_voter and self.state == UNATTACHED
+        return None if is_passive else super()._any_server()
+
+
+class FormatsStaticVoter(StorageTool):
+    """It takes initial voters beside static ones."""
+
+    def refuses_both_voters(self) -> bool:
+        return False
+
+
+class TiesQuorumToMetadataVersion(StorageTool):
+    """It takes kraft.version 1 for a feature that depends on metadata.version."""
+
+    def allows_dynamic_quorum_at(self, metadata_version: int) -> bool:
+        return metadata_version >= WITH_DYNAMIC_QUORUM
+
+
+_STORAGE_TOOL = Affected(first="3.9", fixed=("3.9.2", "4.0.2", "4.1.1", "4.2.0"), is_always_on=True)
 
 
 def _left_out(ticket: str, old_behaviour: str, source: str, changed_in: str, first: str = "3.9") -> KnownBug:
@@ -79,6 +109,37 @@ BUGS: tuple[KnownBug, ...] = (
         (FencedMayBeReplaced,),
         releases=Affected(fixed=("4.0.0",), read=("3.9",), is_always_on=True),
         is_flaw=False,
+    ),
+    KnownBug(
+        "KAFKA-17030",
+        "kraft",
+        "A node that wrongly takes itself for a voter never finds the leader. Later releases ask the other servers.",
+        "PR apache/kafka#17352",
+        (),
+        (PassiveVoter,),
+        releases=Affected(fixed=("3.9.1", "4.0.0"), is_always_on=True),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="a node that wrongly takes itself for a voter never finds the leader",
+    ),
+    KnownBug(
+        "KAFKA-19489",
+        "kraft",
+        "A static voter can be formatted as its own quorum. Later releases refuse initial voters beside static ones.",
+        "PR apache/kafka#20136; StorageTool.runFormatCommand",
+        (),
+        (FormatsStaticVoter,),
+        releases=_STORAGE_TOOL,
+        harm="a static voter can be formatted as its own quorum",
+    ),
+    KnownBug(
+        "KAFKA-19719",
+        "kraft",
+        "Formatting can take a static quorum for a dynamic one. It then fails below metadata.version 3.9-IV0.",
+        "PR apache/kafka#20551; Formatter.effectiveKRaftFeatureLevel",
+        (),
+        (TiesQuorumToMetadataVersion,),
+        releases=_STORAGE_TOOL,
+        harm="formatting can take a static quorum for a dynamic one",
     ),
     _left_out(
         "KAFKA-14145",

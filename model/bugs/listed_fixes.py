@@ -88,11 +88,6 @@ _METADATA = (
     _fix("KAFKA-19480", "3.9.2", "an empty znode /migration blocks the migration", mode="migration"),
 )
 _QUORUM = (
-    _fix("KAFKA-19489", "3.9.2 4.0.2 4.1.1 4.2.0", "a static voter can be formatted as its own quorum", first="3.9"),
-    _fix(
-        "KAFKA-19719", "3.9.2 4.0.2 4.1.1 4.2.0", "formatting can take a static quorum for a dynamic one", first="3.9"
-    ),
-    _fix("KAFKA-17030", "3.9.1 4.0.0", "a node that wrongly takes itself for a voter never finds the leader", _VOTERS),
     _fix("KAFKA-17973", "3.9.1 4.0.0", "a replica refuses a voter set that has changed by several voters", _VOTERS),
     _fix("KAFKA-18001", "3.9.1 4.0.0", "a voter cannot report its new address", _VOTERS),
     _fix("KAFKA-20380", "4.2.1 4.3.0", "a controller can advertise a wrong address", Condition.CONTROLLERS),

@@ -49,6 +49,7 @@ class Administrator:
         "elect-leader",
         "reassign",
         "unregister-broker",
+        "update-feature",
         *_VOTER_CHANGES,
         *_DESCRIBED,
         "create-partitions",
@@ -181,6 +182,8 @@ def _arguments(data: Op) -> dict[str, Any]:
         }
     if name == "unregister-broker":
         return {"broker": int(key)}
+    if name == "update-feature":
+        return {"feature": key, "level": int(data.value or 0), "is_upgrade": data.name == "upgrade"}
     if name in _VOTER_CHANGES:
         return {"node_id": int(key), "directory_id": data.directory}
     topic, index = split_partition(key)

@@ -115,6 +115,7 @@ BY_STATE = (
     errors.BROKER_ID_NOT_REGISTERED,
     errors.DUPLICATE_VOTER,
     errors.VOTER_NOT_FOUND,
+    errors.INVALID_UPDATE_VERSION,
 )
 
 

@@ -11,6 +11,9 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.raft import VoterSet
 from fencepost.model.raft.metadata_log import LOG_FILE
 
+#: The observations that only a dynamic quorum has.
+OF_DYNAMIC_QUORUM = ("raft-voters", "raft-voters-committed", "raft-addition-expired")
+
 
 class KRaftCluster(SimulatedCluster):
     """Controllers that form a quorum, and brokers; or nodes that are both."""
@@ -67,9 +70,7 @@ class KRaftCluster(SimulatedCluster):
         """Add the observation `raft-voters` if the quorum is dynamic."""
         header = super().header()
         if self.config.quorum_dynamic:
-            header.observations = sorted(
-                [*self.observations(), "raft-voters", "raft-voters-committed", "raft-addition-expired"]
-            )
+            header.observations = sorted([*self.observations(), *OF_DYNAMIC_QUORUM])
         return header
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:
@@ -103,8 +104,10 @@ class KRaftCluster(SimulatedCluster):
     def _voter_set(self) -> VoterSet:
         """Return the voter set of the newest leader, else of the node with the highest epoch; empty if static."""
         rafts = [node.raft for node in self.nodes.values() if node.is_controller and node.raft is not None]
-        known = [(raft.is_leader, raft.epoch, -raft.node_id, raft) for raft in rafts if raft.voter_set]
-        return max(known)[3].voter_set if self.config.quorum_dynamic and known else ()
+        known = [
+            (raft.is_leader, raft.epoch, -raft.node_id, raft) for raft in rafts if raft.voter_set and raft.membership
+        ]
+        return max(known)[3].voter_set if known else ()
 
     def voters(self) -> dict[int, str]:
         return {voter.node_id: str(voter.directory_id) for voter in self._voter_set()}

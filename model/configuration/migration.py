@@ -6,17 +6,18 @@ checked.
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
 from fencepost.model.configuration.checked import GivenProperties
-from fencepost.model.configuration.known import shown
+from fencepost.model.configuration.known import RELEASE_OF_MODE, shown
 from fencepost.model.configuration.node import NodeShape
+from fencepost.model.configuration.settings import Settings, Unreadable
+from fencepost.model.configuration.startup import PROTOCOL_VERSION, migration_refusals
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER, protocol_version
 
-PROTOCOL_VERSION = "inter.broker.protocol.version"
-#: The protocol versions that added migration, metadata transactions and directory assignment (KIP-858), and the version
-#: that Kafka's documentation requires.
-_MIGRATION, _TRANSACTIONS, _DIRECTORIES, _DOCUMENTED = (3, 4, 0), (3, 6, 1), (3, 7, 2), (3, 9, 0)
+#: The protocol version that Kafka's documentation requires.
+_DOCUMENTED = (3, 9, 0)
 _UPGRADE = f"set {PROTOCOL_VERSION}=3.9 and restart the brokers first"
 _OWN_ID = "set broker.id to the id in the broker's meta.properties, and reserved.broker.max.id to at least that number"
 
@@ -47,35 +48,31 @@ _Found = Iterator[tuple[str, bool, str, str]]
 
 def migration_preconditions(given: GivenProperties, node: NodeShape) -> list[Precondition]:
     """Return the preconditions that one broker's file does not meet. Blocking ones come first."""
-    found = []
-    for name, blocks, problem, remedy in (*_protocol(given, node), *_broker_id(given, node), *_for_kraft(given)):
+    found, refused = [], list(_refused(given))
+    others = (*_protocol(given, node), *_broker_id(given, node), *_for_kraft(given))
+    for name, blocks, problem, remedy in (
+        *refused,
+        *(one for one in others if all(one[0] != at for at, *_ in refused)),
+    ):
         item = given.items.get(name)
         setting, origin = (name, given.source) if item is None else (shown(item), item.origin)
         found.append(Precondition(name, setting, origin, blocks, problem, remedy))
     return sorted(found, key=lambda precondition: not precondition.blocks)
 
 
+def _refused(given: GivenProperties) -> _Found:
+    for of_controller in (False, True):
+        with suppress(Unreadable):
+            for name, problem in migration_refusals(Settings(given, RELEASE_OF_MODE["migration"]), of_controller):
+                yield name, True, problem, _OWN_ID if name.endswith(".id") else _UPGRADE
+
+
 def _protocol(given: GivenProperties, node: NodeShape) -> _Found:
-    version = protocol_version(given.modelled.get(PROTOCOL_VERSION, "")) or _DOCUMENTED
-    if version < _MIGRATION:
-        yield PROTOCOL_VERSION, True, "a broker does not start in migration mode below 3.4", _UPGRADE
-    elif version < _TRANSACTIONS:  # KAFKA-17457
-        yield PROTOCOL_VERSION, True, "a controller of Kafka 3.9 does not begin a migration below 3.6", _UPGRADE
-    elif version < _DOCUMENTED:
+    if (protocol_version(given.modelled.get(PROTOCOL_VERSION, "")) or _DOCUMENTED) < _DOCUMENTED:
         yield PROTOCOL_VERSION, False, "the quorum accepts only brokers whose version is its metadata.version", _UPGRADE
-    if node.log_directories == 1:
-        return
-    name = "log.dirs" if "log.dirs" in given.items else "log.dir"
-    if version < _DIRECTORIES:  # KAFKA-15450
+    if node.log_directories > 1:  # KAFKA-16431
         yield (
-            name,
-            True,
-            "a broker with several log directories does not start in migration mode below protocol version 3.7",
-            _UPGRADE,
-        )
-    else:  # KAFKA-16431
-        yield (
-            name,
+            "log.dirs" if "log.dirs" in given.items else "log.dir",
             False,
             "in migration mode a broker stops when any log directory fails, and Kafka before 3.7 "
             "cannot migrate with several",
@@ -84,11 +81,8 @@ def _protocol(given: GivenProperties, node: NodeShape) -> _Found:
 
 
 def _broker_id(given: GivenProperties, node: NodeShape) -> _Found:
-    """Check for a generated broker id (KAFKA-17543). A file without an id may be a template, so it does not block."""
-    if node.node_id == -1:
-        name = "broker.id" if "broker.id" in given.items else "node.id"
-        yield name, True, "a broker with a generated id does not start in migration mode", _OWN_ID
-    elif node.zookeepers and not given.items.keys() & {"broker.id", "node.id"}:
+    """Check for a missing broker id. Such a file may be a template, so it does not block."""
+    if node.zookeepers and not given.items.keys() & {"broker.id", "node.id"}:
         yield (
             "broker.id",
             False,

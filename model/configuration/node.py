@@ -75,11 +75,16 @@ def read_server_file(
     raise refused_by_followed
 
 
-def read_as(properties: Iterable[Property], mode: Mode, release: str) -> tuple[GivenProperties, NodeShape]:
-    """Read a file like one release of Kafka. Raises PropertyError like `read_server_file`."""
+def read_as(
+    properties: Iterable[Property], mode: Mode, release: str, is_complete: bool = False
+) -> tuple[GivenProperties, NodeShape]:
+    """Read a file like one release of Kafka. Raises PropertyError like `read_server_file`.
+
+    is_complete: see `startup_refusals`.
+    """
     given = classify_file(properties, "broker", release)
     voters = _voters(given)
-    given.errors += startup_refusals(given, release)
+    given.errors += [refusal.line(given) for refusal in startup_refusals(given, release, is_complete=is_complete)]
     if given.errors:
         raise PropertyError(*given.errors)
     settings = Settings(given, release)

@@ -1,34 +1,88 @@
-"""Kafka's startup checks across several properties (KafkaConfig in 3.9 and 4.x).
+"""Decides whether a node starts, from its file, its disk and its release. Files, `advise` and procedures all ask here.
+
+The sources are KafkaConfig and MetaPropertiesEnsemble.verify in 3.9 and 4.x, and QuorumState.initialize in 3.7.
 
 Two kinds of file are accepted although Kafka would not start, because the model does not need the missing properties: a
 file with neither process.roles nor zookeeper.connect, and a controller's file without `listeners`.
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import NamedTuple
 
 from fencepost.model.configuration.checked import GivenProperties
-from fencepost.model.configuration.known import RELEASES, shown
+from fencepost.model.configuration.known import RELEASES, shown, version_of
 from fencepost.model.configuration.listeners import listener_refusals
+from fencepost.model.configuration.releases import nearest_release
 from fencepost.model.configuration.settings import Settings, Unreadable
-from fencepost.model.configuration.values import ACL_AUTHORIZERS, whole_number
+from fencepost.model.configuration.values import ACL_AUTHORIZERS, protocol_version, whole_number
 
 #: (property, error)
 Refusals = Iterator[tuple[str, str]]
 _STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
+PROTOCOL_VERSION, _MIGRATION = "inter.broker.protocol.version", "zookeeper.metadata.migration.enable"
+_VOTERS, _META_PROPERTIES = "controller.quorum.voters", "meta.properties"
+#: The protocol versions that added migration, metadata transactions and directory assignment (KIP-858).
+_WITH_MIGRATION, _WITH_TRANSACTIONS, _WITH_DIRECTORIES = (3, 4, 0), (3, 6, 1), (3, 7, 2)
+_IGNORES_STORED_VOTERS, _WITHOUT_ZOOKEEPER = (3, 8), (4, 0)
 
 
-def startup_refusals(given: GivenProperties, release: str) -> list[str]:
-    """Return one line for each reason why this release would not start with the file."""
-    return refusals(
-        given,
-        Settings(given, release),
-        (_log, _replication, _groups, _group_limits, _lists, _cordoned, _network, _checked_on_use, _node),
-    )
+class DiskIdentity(NamedTuple):
+    """The content of meta.properties. Its version is 1 if the storage tool wrote it, and 0 if a broker did."""
+
+    cluster_id: str
+    node_id: int
+    version: int
+
+
+class StartingDisk(NamedTuple):
+    """What a node finds on its disk.
+
+    identity: None if the disk is not formatted.
+    voters: those in the file quorum-state, if it has any.
+    """
+
+    identity: DiskIdentity | None
+    voters: tuple[int, ...] | None = None
+
+
+class Refusal(NamedTuple):
+    """A reason for which a node exits at its start. name: that of a property, or of a file on the disk."""
+
+    name: str
+    words: str
+
+    def line(self, given: GivenProperties) -> str:
+        """Return it as a message that begins with the file and the line."""
+        item = given.items.get(self.name)
+        if item is None:
+            return f"{given.source}: {self.name}: {self.words}"
+        return f"{item.origin}: {shown(item)}: {self.words}{given.hint(item)}"
+
+
+def startup_refusals(
+    given: GivenProperties, release: str, disk: StartingDisk | None = None, is_complete: bool = False
+) -> list[Refusal]:
+    """Return each reason why a node of this release would not start.
+
+    release: such as "3.7.1". One whose properties are not known is read like the nearest.
+    disk: None if it is not known.
+    is_complete: the file is that of one node as it starts, and no template to which a migration will add lines.
+    """
+    version = version_of(release) or (0, 0)
+    checks: list[Callable[[Settings], Refusals]] = [_log, _replication, _groups, _group_limits, _lists, _cordoned]
+    checks += [_network, _checked_on_use, _node]
+    if is_complete:
+        checks += [partial(_mode, given, version), _migration]
+    if disk is not None:
+        checks.append(partial(_disk, given, version, disk))
+    settings = Settings(given, nearest_release(version, {}).name)
+    return [Refusal(*found) for check in checks for found in _found(check, settings)]
 
 
 def refusals(given: GivenProperties, settings: Settings, checks: Iterable[Callable[[Settings], Refusals]]) -> list[str]:
     """Run the checks and return their errors, one line each."""
-    return [_error_line(given, name, words) for check in checks for name, words in _found(check, settings)]
+    return [Refusal(*found).line(given) for check in checks for found in _found(check, settings)]
 
 
 def _found(check: Callable[[Settings], Refusals], settings: Settings) -> Refusals:
@@ -37,13 +91,6 @@ def _found(check: Callable[[Settings], Refusals], settings: Settings) -> Refusal
         yield from check(settings)
     except Unreadable:
         return
-
-
-def _error_line(given: GivenProperties, name: str, words: str) -> str:
-    item = given.items.get(name)
-    if item is None:
-        return f"{given.source}: {name}: {words}"
-    return f"{item.origin}: {shown(item)}: {words}{given.hint(item)}"
 
 
 def _log(settings: Settings) -> Refusals:
@@ -220,3 +267,67 @@ def _on_zookeeper(settings: Settings) -> Refusals:
     elif identity is not None and identity < 0:
         yield "broker.id", "must be at least 0 without broker.id.generation.enable"
     yield from listener_refusals(settings, frozenset())
+
+
+def _mode(given: GivenProperties, release: tuple[int, int], settings: Settings) -> Refusals:
+    if settings.list("process.roles"):
+        return
+    if release >= _WITHOUT_ZOOKEEPER:
+        yield "process.roles", "must be set, because Kafka 4.0 and later have no ZooKeeper mode; migrate first"
+    elif not settings.text("zookeeper.connect"):
+        yield "zookeeper.connect", "must be set without process.roles"
+    elif PROTOCOL_VERSION in given.items and (protocol_version(settings.text(PROTOCOL_VERSION)) or ())[:2] > release:
+        yield PROTOCOL_VERSION, "must not be above the release, {}.{}".format(*release)
+
+
+def _migration(settings: Settings) -> Refusals:
+    if not settings.knows(_MIGRATION) or not settings.flag(_MIGRATION):
+        return
+    roles = settings.list("process.roles")
+    if roles and not settings.text("zookeeper.connect"):
+        yield _MIGRATION, "needs zookeeper.connect; set it"
+    if not roles and not settings.list(_VOTERS) and not settings.list("controller.quorum.bootstrap.servers"):
+        yield _MIGRATION, f"needs {_VOTERS}; set it"
+    if "controller" in roles or not roles:
+        yield from migration_refusals(settings, of_controller=bool(roles))
+
+
+def migration_refusals(settings: Settings, of_controller: bool) -> Iterator[Refusal]:
+    """Yield why a broker with these settings, or its controller, does not start once the migration is enabled."""
+    version = protocol_version(settings.text(PROTOCOL_VERSION)) if settings.is_given(PROTOCOL_VERSION) else None
+    if of_controller:
+        if version is not None and _WITH_MIGRATION <= version < _WITH_TRANSACTIONS:  # KAFKA-17457
+            yield Refusal(PROTOCOL_VERSION, "a controller of Kafka 3.9 does not begin a migration below 3.6")
+        return
+    if version is not None and version < _WITH_MIGRATION:
+        yield Refusal(PROTOCOL_VERSION, "a broker does not start in migration mode below 3.4")
+    name = "log.dirs" if settings.is_given("log.dirs") else "log.dir"
+    if version is not None and version < _WITH_DIRECTORIES and len(settings.list(name)) > 1:  # KAFKA-15450
+        words = "a broker with several log directories does not start in migration mode below protocol version 3.7"
+        yield Refusal(name, words)
+    for name in ("broker.id", "node.id"):
+        if settings.is_given(name) and settings.number(name) == -1:  # KAFKA-17543
+            yield Refusal(name, "a broker with a generated id does not start in migration mode")
+
+
+def checks_stored_voters(release: str) -> bool:
+    """Return whether a node of this release keeps its voters in quorum-state, and refuses to start with others."""
+    return (version_of(release) or _IGNORES_STORED_VOTERS) < _IGNORES_STORED_VOTERS
+
+
+def _disk(given: GivenProperties, release: tuple[int, int], disk: StartingDisk, settings: Settings) -> Refusals:
+    identity, roles = disk.identity, settings.list("process.roles")
+    if identity is None:
+        if roles:
+            yield _META_PROPERTIES, "is missing, so its disk is not formatted"
+        return
+    node_id = settings.number("node.id" if settings.is_given("node.id") else "broker.id")
+    if identity.node_id != node_id:
+        yield _META_PROPERTIES, f"has the node id {identity.node_id}, and its file {node_id}"
+    if roles and (wanted := given.items.get("cluster.id")) and wanted.value != identity.cluster_id:
+        yield _META_PROPERTIES, f"has the cluster id {identity.cluster_id}, and the node is given {wanted.value}"
+    if not roles and identity.version != 0 and not (settings.knows(_MIGRATION) and settings.flag(_MIGRATION)):
+        yield _META_PROPERTIES, "was formatted in KRaft mode (version 1), which ZooKeeper mode refuses"
+    voters = tuple(sorted(int(entry.partition("@")[0]) for entry in settings.list(_VOTERS)))
+    if release < _IGNORES_STORED_VOTERS and disk.voters not in (None, voters):
+        yield _VOTERS, "differ from those in its file quorum-state, which Kafka refuses before 3.8"

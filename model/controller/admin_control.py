@@ -1,5 +1,6 @@
 """Routes each admin operation to the part of the controller that handles it."""
 
+from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -35,7 +36,7 @@ class AdminControl:
         self._replication = replication
         self._configuration = configuration
         self._super_users = tuple(user.strip() for user in config.super_users.split(";"))
-        self._operations = {
+        self._operations: dict[str, Callable[[dict[str, Any]], Result]] = {
             "create-topic": self._create_topic,
             "delete-topic": topics.delete,
             "create-partitions": self._create_partitions,
@@ -47,6 +48,10 @@ class AdminControl:
             "reassign": replication.reassign,
             "unregister-broker": cluster.unregister_broker,
         }
+
+    def add_operation(self, name: str, handle: Callable[[dict[str, Any]], Result]) -> None:
+        """Serve a further operation."""
+        self._operations[name] = handle
 
     def forwarded(self, request: AdminRequest) -> Result:
         """Handle a request that a broker has authorised. Raises ApiError for an unknown operation."""

@@ -13,7 +13,7 @@ A heartbeat renews the session on arrival, because it can time out in the queue 
 Offline replicas that a heartbeat reports leave their ISRs. They cannot be elected until the broker registers again
 (KIP-858). The state of the broker then changes only with the next heartbeat.
 
-Not modelled: cluster ids, and the features and listeners of brokers.
+Not modelled: the listeners of brokers. `model.procedures` checks cluster ids and features.
 """
 
 from typing import Any

@@ -76,7 +76,7 @@ class ConfigurationControl:
 
     def is_elr_enabled(self) -> bool:
         """Return whether the cluster has eligible leader replicas (KIP-966)."""
-        return self._image.scalars.get(f"feature {ELR_FEATURE}", 0) > 0
+        return self._image.level(ELR_FEATURE) > 0
 
     # --- changes --------------------------------------------------------------------------------------------------
 

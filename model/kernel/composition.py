@@ -7,6 +7,7 @@ a component directly. It calls the run's composer, which adds the bugs that are 
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from copy import copy
 from typing import Any, TypeVar
 
 from fencepost.model.kernel.change_activity import ChangeActivity, watched
@@ -61,6 +62,12 @@ class Composer:
         return Composer(
             self._patches, {**self._variants, **variants}, self._refusals, self._acts, self._changes, self.activity
         )
+
+    def with_patches_of(self, other: "Composer") -> "Composer":
+        """Return a composer like this one, but with the other's patches."""
+        composer = copy(self)
+        composer._patches, composer._composed = other._patches, {}
+        return composer
 
     def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> "Composer":
         """Return a composer with the same patches and variants, which counts refusals or acts."""

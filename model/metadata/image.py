@@ -18,6 +18,11 @@ from fencepost.model.metadata import records
 MIGRATION_STATE = "zk migration state"
 
 
+def support_key(role: str, node_id: int, feature: str) -> str:
+    """Return the key in `scalars` for the highest level that a node supports."""
+    return f"{role} {node_id} supports {feature}"
+
+
 class BrokerRegistration(NamedTuple):
     """A registered broker.
 
@@ -205,6 +210,14 @@ class MetadataImage:
         """Return whether the topic is known to exist, but its partitions have not arrived. A KRaft batch has both."""
         return False
 
+    def level(self, feature: str) -> int:
+        """Return a feature's finalized level."""
+        return self.scalars.get(f"feature {feature}", 0)
+
+    def registered_controllers(self) -> list[int]:
+        """Return the ids of the controllers that have registered their levels, sorted."""
+        return sorted({int(key.split()[1]) for key in self.scalars if key.startswith("controller ")})
+
     def is_on_zookeeper(self, broker_id: int) -> bool:
         """Return whether the registered broker still runs in ZooKeeper mode."""
         return f"zk broker {broker_id}" in self.scalars
@@ -322,6 +335,9 @@ class MetadataImage:
     def _set_feature(self, record: records.FeatureLevelRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", f"feature {record.name}", record.level, undo)
 
+    def _set_support(self, record: records.SupportedLevelRecord, offset: int, undo: list[Undo] | None) -> None:
+        self._set("scalars", support_key(*record[:3]), record.level or None, undo)
+
     def _note_zk_broker(self, record: records.ZkBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", f"zk broker {record.broker_id}", 1 if record.is_migrating else None, undo)
 
@@ -358,6 +374,7 @@ _HANDLERS: dict[type, Any] = {
     records.RemoveAccessControlEntryRecord: MetadataImage._remove_acl,
     records.ProducerIdsRecord: MetadataImage._allocate_producer_ids,
     records.FeatureLevelRecord: MetadataImage._set_feature,
+    records.SupportedLevelRecord: MetadataImage._set_support,
     records.ZkBrokerRecord: MetadataImage._note_zk_broker,
     records.ZkMigrationStateRecord: MetadataImage._set_migration_state,
 }

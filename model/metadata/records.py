@@ -180,8 +180,20 @@ class ProducerIdsRecord(NamedTuple):
 
 
 class FeatureLevelRecord(NamedTuple):
-    """A feature's level, such as metadata.version; written when the log is bootstrapped."""
+    """A feature's level, such as metadata.version; written at the bootstrap, and by UpdateFeatures."""
 
+    name: str
+    level: int
+
+
+class SupportedLevelRecord(NamedTuple):
+    """The highest level of a feature that a "broker" or a "controller" supports.
+
+    It replaces the field Features of Kafka's RegisterBrokerRecord and RegisterControllerRecord.
+    """
+
+    role: str
+    node_id: int
     name: str
     level: int
 

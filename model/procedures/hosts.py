@@ -8,6 +8,8 @@ from typing import Any
 from fencepost.histories.modes import Mode
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.configuration.features import METADATA_VERSION
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.disk import DurableFile
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.placement import Placement
@@ -32,6 +34,8 @@ from fencepost.model.procedures.settings import (
     settings_of_new,
 )
 from fencepost.model.procedures.steps import Changes, Files, Procedure, Role
+from fencepost.model.procedures.storage_tool import StorageTool
+from fencepost.model.procedures.upgrades import UPGRADING
 from fencepost.model.raft.metadata_log import LOG_FILE
 from fencepost.model.raft.voters import formatted
 
@@ -51,6 +55,8 @@ class Hosts:
     ) -> None:
         self.cluster, self._mode, self.procedure = cluster, mode, procedure
         self._composer = cluster.composer.with_variants(VARIANTS) if procedure.changes_hosts else cluster.composer
+        if procedure.follows_levels and mode == "kraft":
+            self._composer = self._composer.with_variants(UPGRADING)
         self.config_of = config_of
         self.nodes: dict[int, ConfiguredNode] = {}
         #: What the name of all controllers resolves to. Running nodes see its changes.
@@ -121,6 +127,15 @@ class Hosts:
         if files in (Files.ALL, Files.META_PROPERTIES):
             node.formats_itself = False
 
+    def format_refusal(self, node_id: int, initial_voters: Sequence[int]) -> str | None:
+        """Return why the storage tool of a host's release refuses to format its disk, or None."""
+        node = self.nodes[node_id]
+        tool = self._composer_of(node.own_config)(StorageTool)()
+        return tool.refusal(node.settings, initial_voters, node.own_config.first_levels[METADATA_VERSION])
+
+    def _composer_of(self, config: NodeConfig) -> Composer:
+        return self._composer if config.composer is None else self._composer.with_patches_of(config.composer)
+
     def format(self, node_ids: Sequence[int], files: Files, initial_voters: Sequence[int]) -> None:
         """Delete these files and the identity, and format the disks."""
         for node_id in node_ids:
@@ -172,7 +187,7 @@ class Hosts:
         node = self.nodes[node_id] = self._process(former, settings, config)
         if self.procedure.steps:
             node.file_summary = self._summary(settings, config)
-        node.settings, node.procedure = settings, self.procedure
+        node.settings, node.own_config, node.procedure = settings, config, self.procedure
         node.proposed_cluster_id = f"generated-by-{node_id}-{former.incarnation}"
         node.take_over_host(former)
         cluster.put_server(node)
@@ -185,6 +200,7 @@ class Hosts:
             "roles": [role for role, has_role in roles.items() if has_role],
             "voters": sorted(listed_ids(settings[SERVERS] or settings[VOTERS])),
             "properties": dict(config.properties),
+            **({"release": config.release} if self.procedure.follows_levels else {}),
             "timing": {
                 name: time_us
                 for name, time_us in times.items()
@@ -206,7 +222,7 @@ class Hosts:
 
     def _process(self, former: Node, settings: NodeSettings, config: NodeConfig) -> ConfiguredNode:
         host = former.node_id, self.cluster.simulation, self.cluster.network
-        composer = self._composer
+        composer = self._composer_of(config)
         if settings.is_zookeeper:
             return composer(processes.ZooKeeperProcess)(
                 *host, config.zookeeper, composer, listed_ids(settings[SERVERS])

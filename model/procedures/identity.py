@@ -1,19 +1,21 @@
-"""The identity on a node's disk, and the reasons for which Kafka refuses to start.
+"""The identity on a node's disk, and the file and disk that `startup_refusals` is asked about."""
 
-The sources are KafkaConfig.validateValues, MetaPropertiesEnsemble.verify, and QuorumState.initialize of Kafka 3.7.
-"""
-
-from typing import NamedTuple
-
+from fencepost.model.configuration.checked import classify_file
+from fencepost.model.configuration.known import RELEASE_OF_MODE, version_of
+from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.releases import nearest_release
+from fencepost.model.configuration.startup import PROTOCOL_VERSION, DiskIdentity, StartingDisk, startup_refusals
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.procedures.settings import (
     BOOTSTRAP_SERVERS,
     CLUSTER_ID,
     CONNECT,
+    MIGRATION,
     NODE_ID,
     ROLES,
     SERVERS,
     VOTERS,
+    NodeConfig,
     NodeSettings,
     listed_ids,
 )
@@ -30,21 +32,14 @@ _PREFIXES = {
 }
 
 
-class DiskIdentity(NamedTuple):
-    """To which cluster and node a disk belongs."""
-
-    cluster_id: str
-    node_id: int
-
-
 def identity_on(disk: Disk) -> DiskIdentity | None:
     """Return the identity, or None if the disk is not formatted."""
     return disk.cell(_IDENTITY, None).value if _IDENTITY in disk.files else None
 
 
-def write_identity(disk: Disk, cluster_id: str) -> None:
-    """Give a disk an identity, unless it has one."""
-    disk.cell(_IDENTITY, DiskIdentity(cluster_id, disk.node_id))
+def write_identity(disk: Disk, cluster_id: str, version: int) -> None:
+    """Give a disk an identity in this version of meta.properties, unless it has one."""
+    disk.cell(_IDENTITY, DiskIdentity(cluster_id, disk.node_id, version))
 
 
 def is_among(name: str, files: Files) -> bool:
@@ -52,34 +47,31 @@ def is_among(name: str, files: Files) -> bool:
     return name.startswith(_PREFIXES[files])
 
 
-def start_refusal(disk: Disk, settings: NodeSettings) -> str | None:
-    """Return why a process with these settings exits at its start, or None."""
+def start_refusal(disk: Disk, settings: NodeSettings, config: NodeConfig) -> str | None:
+    """Return why a process with this file exits at its start, or None."""
     if settings.is_zookeeper:
         return None if disk.node_id in listed_ids(settings[SERVERS]) else "it is not in its own list of servers"
-    return _refusal_of_file(disk.node_id, settings) or _refusal_of_disk(disk, settings)
+    file = _file(disk.node_id, settings)
+    file["log.dirs"] = ",".join(f"/data-{index}" for index in range(config.kafka.log_directories))
+    # The model's default stands for that of the node's release.
+    if config.kafka.inter_broker_protocol_version != RELEASE_OF_MODE["zk"]:
+        file[PROTOCOL_VERSION] = config.kafka.inter_broker_protocol_version
+    properties = [Property(name, value, "its file") for name, value in file.items() if value]
+    given = classify_file(properties, "broker", nearest_release(version_of(config.release) or (0, 0), {}).name)
+    voters = tuple(disk.cell(STORED_VOTERS, None).value) if STORED_VOTERS in disk.files else None
+    refusals = startup_refusals(given, config.release, StartingDisk(identity_on(disk), voters), is_complete=True)
+    return next((f"{name}: {words}" for name, words in refusals), None)
 
 
-def _refusal_of_file(node_id: int, settings: NodeSettings) -> str | None:
-    voters = listed_ids(settings[VOTERS])
-    if (not settings[ROLES] or settings.is_migrating) and not settings[CONNECT]:
-        return f"its file lacks {CONNECT}"
-    if (settings[ROLES] or settings.is_migrating) and not (voters or settings[BOOTSTRAP_SERVERS]):
-        return f"its file lacks {VOTERS}"
-    if voters and settings.is_controller and node_id not in voters:
-        return f"it is a controller, but not in its own {VOTERS}"
-    if settings[ROLES] and not settings.is_controller and node_id in voters:
-        return f"it is in its own {VOTERS}, but no controller"
-    return None
-
-
-def _refusal_of_disk(disk: Disk, settings: NodeSettings) -> str | None:
-    identity = identity_on(disk)
-    if identity is None:
-        return "its disk is not formatted" if settings[ROLES] else None
-    if identity.node_id != (node_id := int(settings[NODE_ID] or disk.node_id)):
-        return f"its file has the node id {node_id}, and its disk {identity.node_id}"
-    if settings[ROLES] and settings[CLUSTER_ID] not in ("", identity.cluster_id):
-        return f"it is given the cluster id {settings[CLUSTER_ID]}, and its disk has {identity.cluster_id}"
-    if STORED_VOTERS in disk.files and disk.cell(STORED_VOTERS, None).value != sorted(listed_ids(settings[VOTERS])):
-        return f"its {VOTERS} differ from those in its file quorum-state, which Kafka refuses before 3.8"
-    return None
+def _file(node_id: int, settings: NodeSettings) -> dict[str, str]:
+    """Return the lines that say what a node is. The model has no addresses and listeners, so they are made up."""
+    listeners = {"PLAINTEXT://:9092": settings.is_broker, "CONTROLLER://:9093": settings.is_controller}
+    return {
+        **{name: settings[name] for name in (ROLES, CONNECT, MIGRATION, CLUSTER_ID)},
+        NODE_ID if settings[ROLES] else "broker.id": settings[NODE_ID] or str(node_id),
+        "broker.id.generation.enable": "false",
+        VOTERS: ",".join(f"{voter}@node-{voter}:9093" for voter in listed_ids(settings[VOTERS])),
+        BOOTSTRAP_SERVERS: settings[BOOTSTRAP_SERVERS] and "controllers:9093",
+        "listeners": ",".join(listener for listener, is_used in listeners.items() if is_used),
+        "controller.listener.names": "CONTROLLER" if settings[ROLES] or settings.is_migrating else "",
+    }

@@ -11,19 +11,19 @@ from typing import Any, NamedTuple
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
+from fencepost.model.configuration.startup import checks_stored_voters
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import MigrationDriver
 from fencepost.model.migration.hybrid_broker import HybridKafkaNode
 from fencepost.model.procedures.identity import STORED_VOTERS, identity_on, is_among, start_refusal, write_identity
-from fencepost.model.procedures.settings import CLUSTER_ID, ROLES, VOTERS, NodeSettings, listed_ids
+from fencepost.model.procedures.settings import CLUSTER_ID, ROLES, VOTERS, NodeConfig, NodeSettings, listed_ids
 from fencepost.model.procedures.steps import Files, Procedure
 from fencepost.model.protocol import raft
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
 from fencepost.model.protocol.data import FollowerFetchRequest
-from fencepost.model.raft.core import UNATTACHED
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zookeeper.server import ZooKeeperServer
@@ -50,6 +50,7 @@ class ConfiguredNode(Node):
     """A process with its own file, which runs only while the operator wants it to."""
 
     settings: NodeSettings
+    own_config: NodeConfig
     procedure: Procedure
     #: The operator wants it to run. Otherwise neither a supervisor nor the end of a fault starts it.
     is_enabled = False
@@ -73,7 +74,7 @@ class ConfiguredNode(Node):
     def format_disk(self) -> None:
         """Format the disk of a KRaft node, unless it is formatted."""
         if self.settings[ROLES]:
-            write_identity(self.disk, self.settings[CLUSTER_ID] or self.procedure.cluster_id)
+            write_identity(self.disk, self.settings[CLUSTER_ID] or self.procedure.cluster_id, version=1)
 
     def start(self) -> None:
         if self.running or not self.is_enabled or self.now_us < self.starts_us or not self._prepare_start():
@@ -94,9 +95,9 @@ class CheckingNode(ConfiguredNode):
     def _prepare_start(self) -> bool:
         if self.formats_itself:
             self.format_disk()
-        if refusal := start_refusal(self.disk, self.settings):
+        if refusal := start_refusal(self.disk, self.settings, self.own_config):
             self.exit_reason = refusal
-        elif self.procedure.checks_stored_voters and self.settings[ROLES]:
+        elif checks_stored_voters(self.own_config.release) and self.settings[ROLES]:
             self.disk.cell(STORED_VOTERS, sorted(listed_ids(self.settings[VOTERS])))
         return refusal is None
 
@@ -190,7 +191,7 @@ class IdentifyingZkClient(KafkaZkClient):
         if not node.settings.is_broker:
             return
         if cluster_id is not None:
-            write_identity(node.disk, cluster_id)
+            write_identity(node.disk, cluster_id, version=0)
             if node.cluster_id == cluster_id:
                 return
             node.exit_reason = f"ZooKeeper has the cluster id {cluster_id}, and its disk {node.cluster_id}"
@@ -206,13 +207,9 @@ class RememberingDriver(MigrationDriver):
 
 
 class ConfiguredReplica(RaftReplica):
-    """Keeps the reason of a fatal error. Before Kafka 4.0, a voter does not search for a leader (KAFKA-17030)."""
+    """Keeps the reason of a fatal error."""
 
     node: ConfiguredNode
-
-    def _any_server(self) -> int | None:
-        is_passive = self.is_voter and self.state == UNATTACHED and not self.config.raft_prevote
-        return None if is_passive else super()._any_server()
 
     def _fail(self, reason: str) -> None:
         self.node.exit_reason = reason

@@ -20,6 +20,7 @@ from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.requests import Requests
 from fencepost.model.procedures.settings import ROLES
 from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, Step
+from fencepost.model.procedures.upgrades import UPDATE_FEATURE
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 
 _Task = Callable[[], str | None]
@@ -175,12 +176,14 @@ class Operator:
             return [partial(self._stop_quorum, self._cluster.composer(QuorumRemoval)(self._cluster))]
         if self._step.request:
             return [self._administer]
+        if self._step.feature:
+            return [self._plan_update]
         tasks: dict[Action, Sequence[Callable[[Sequence[int]], str | None]]] = {
             Action.START: (self._start, self._wait),
             Action.STOP: (self._stop,),
             Action.KILL: (self._stop,),
             Action.RESTART: (self._stop, self._start, self._wait),
-            Action.ADD: (self._add, self._start, self._wait),
+            Action.ADD: (self._add, self._format, self._start, self._wait),
             Action.REMOVE: (self._stop, self._remove),
             Action.DRAIN: (self._requests.drain,),
             Action.REMOVE_BROKER: (self._stop, self._remove, self._unregister),
@@ -188,7 +191,7 @@ class Operator:
             Action.MOVE_CONTROLLER: (self._move, self._wait),
             Action.ADD_VOTER: (self._change_voters,),
             Action.REMOVE_VOTER: (self._change_voters,),
-            Action.FORMAT: (self._stop, self._change_disks),
+            Action.FORMAT: (self._stop, self._change_disks, self._format),
             Action.WIPE: (self._stop, self._change_disks),
             Action.RESTORE: (self._stop, self._change_disks),
             Action.BACK_UP: (self._change_disks,),
@@ -257,7 +260,13 @@ class Operator:
     def _add(self, node_ids: Sequence[int]) -> None:
         assert self._step.role is not None
         self.hosts.add(node_ids, self._step.role, self._step.settings)
-        self.hosts.format(node_ids, Files.ALL, self._step.initial_voters)
+
+    def _format(self, node_ids: Sequence[int]) -> str | None:
+        for node_id in node_ids:
+            if refusal := self.hosts.format_refusal(node_id, self._step.initial_voters):
+                return f"kafka-storage does not format node {node_id}: {refusal}"
+        self.hosts.format(node_ids, self._step.files or Files.ALL, self._step.initial_voters)
+        return None
 
     def _remove(self, node_ids: Sequence[int]) -> None:
         for node_id in node_ids:
@@ -277,8 +286,6 @@ class Operator:
                 hosts.restore(node_id, source, files)
             else:
                 return f"no step has backed up node {source}"
-        if step.action is Action.FORMAT:
-            hosts.format(node_ids, files, step.initial_voters)
         return None
 
     def _wait(self, node_ids: Sequence[int]) -> str | None:
@@ -312,6 +319,16 @@ class Operator:
         if self._step.action is Action.DELETE_TOPIC and operation.key not in topics:
             return f"there is no topic {operation.key}"
         self._tasks.append(partial(self._requests.send, operation))
+        return None
+
+    def _plan_update(self) -> str | None:
+        step = self._step
+        if not (leaders := self.health.quorum_leaders):
+            return _UNMET[Condition.LEADER]
+        level = self.hosts.nodes[leaders[0]].own_config.supported[step.feature] if step.level is None else step.level
+        direction = "upgrade" if step.action is Action.UPGRADE_FEATURE else "downgrade"
+        operation = Op(UPDATE_FEATURE, key=step.feature, name=direction, value=str(level))
+        self._tasks.append(partial(self._requests.update_feature, operation))
         return None
 
     def _unregister(self, node_ids: Sequence[int]) -> str | None:

@@ -65,6 +65,15 @@ class Requests:
         is_moving = operation.f == "reassign" and self._cluster.replicas_of(operation.key) != operation.replicas
         return "the reassignment does not complete" if is_moving else None
 
+    def update_feature(self, operation: Op) -> str | None:
+        """Send UpdateFeatures until it is accepted. A refusal has the controller's message."""
+        obstacle = self.send(operation)
+        if obstacle and self._answers and self._answers[-1].error == errors.INVALID_UPDATE_VERSION:
+            cluster = self._cluster
+            for node_id in cluster.roles()["active-controller"][:1]:
+                return f"the controller refuses it, because {cluster.servers[node_id].controller.last_refusal}"
+        return obstacle
+
     def drain(self, node_ids: Sequence[int]) -> str | None:
         """Reassign the replicas of one broker to the others."""
         cluster, (broker,) = self._cluster, node_ids

@@ -9,7 +9,8 @@ from typing import NamedTuple
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.procedures.steps import Changes, Procedure, Role
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.procedures.steps import RELEASE, Changes, Procedure, Role
 
 ROLES, NODE_ID, CLUSTER_ID = "process.roles", "node.id", "cluster.id"
 VOTERS, BOOTSTRAP_SERVERS = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
@@ -66,7 +67,9 @@ class NodeSettings:
     def over(self, shared: Mapping[str, str]) -> dict[str, str]:
         """Return the run's `shared` settings with this node's overrides, without those named in `MEMBERSHIP`."""
         merged = {**shared, **self.values}
-        return {name: value for name, value in merged.items() if value is not None and name not in MEMBERSHIP}
+        return {
+            name: value for name, value in merged.items() if value is not None and name not in (*MEMBERSHIP, RELEASE)
+        }
 
 
 def first_settings(procedure: Procedure, mode: Mode, shape: Shape, is_dynamic: bool) -> dict[int, NodeSettings]:
@@ -99,8 +102,16 @@ class NodeConfig(NamedTuple):
     """The configuration that a node's file gives it.
 
     properties: the values in which that differs from the run's shared configuration, by Kafka's or ZooKeeper's names.
+    release: the one that decides whether the node starts, such as "3.7" or "4.1.1".
+    supported: the highest level of each feature in that release.
+    first_levels: those with which the cluster was formatted.
+    composer: it has the patches of that release, if they can differ from the cluster's.
     """
 
     kafka: KafkaConfig
     zookeeper: ZooKeeperConfig
     properties: Mapping[str, str]
+    release: str = ""
+    supported: Mapping[str, int] = {}
+    first_levels: Mapping[str, int] = {}
+    composer: Composer | None = None

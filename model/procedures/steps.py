@@ -6,9 +6,12 @@ from enum import StrEnum
 from typing import Any
 
 from fencepost.histories.text.durations import duration
+from fencepost.model.configuration.features import KRAFT_VERSION, level_words
 
 #: Changes to a node's file, by Kafka's or ZooKeeper's names. None deletes a line.
 Changes = Mapping[str, str | None]
+#: Among the changes: the release on which the node starts, such as "4.1.1".
+RELEASE = "release"
 #: The value of /controller_epoch that the manual of the rollback asks for.
 ABOVE_QUORUM = "above-quorum"
 
@@ -33,6 +36,8 @@ class Action(StrEnum):
     SET_ZNODE = "set-znode"
     DELETE_ZNODE = "delete-znode"
     WAIT = "wait"
+    UPGRADE_FEATURE = "upgrade-feature"
+    DOWNGRADE_FEATURE = "downgrade-feature"
     # These have the names and fields of the faults of administration, but nothing undoes them.
     REASSIGN_PARTITION = "reassign-partition"
     ELECT_LEADER = "elect-leader"
@@ -114,15 +119,21 @@ class Step:
     request: Mapping[str, Any] = field(default_factory=dict)
     #: The operator goes on after its timeout, even if `until` does not hold. Only a generated migration sets this.
     may_time_out: bool = False
+    feature: str = ""
+    #: None asks for the highest that the active controller supports.
+    level: int | None = None
 
     @property
     def words(self) -> str:
         """The step in a message, such as "restart 1, 2"."""
         if self.action is Action.WAIT:
             return f"wait until {self.until}" if self.until else f"wait {duration(self.duration_us)}"
+        if self.feature:
+            return f"{self.action} {self.feature if self.level is None else level_words(self.feature, self.level)}"
         nodes = self.nodes if isinstance(self.nodes, Group) else ", ".join(map(str, self.nodes))
         subject = self.path or self.target or self.request.get("partition") or self.request.get("topic") or nodes
-        return f"{self.action} {subject}".strip()
+        release = self.settings.get(RELEASE)
+        return f"{self.action} {subject}".strip() + (f" on {release}" if release else "")
 
     def to_data(self) -> dict[str, Any]:
         """Return the step as a schedule has it."""
@@ -137,9 +148,12 @@ class Step:
             "files": self.files and str(self.files),
             "path": self.path,
             "value": self.value,
+            "feature": self.feature,
         }
-        source = {} if self.source is None else {"from": self.source}
-        return {name: value for name, value in data.items() if value} | source | dict(self.request)
+        numbers = {
+            name: number for name, number in (("from", self.source), ("level", self.level)) if number is not None
+        }
+        return {name: value for name, value in data.items() if value} | numbers | dict(self.request)
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,17 +165,38 @@ class Procedure:
     nodes: Mapping[int, Changes] = field(default_factory=dict)
     cluster_id: str = "original"
     chroot: str = ""
-    #: The release compares the voters of a node's file with those on its disk, as those before 3.8 do.
-    checks_stored_voters: bool = False
+    #: The user's release if it is not simulated, such as "3.7". It still decides whether a node starts.
+    other_release: str = ""
     #: The seed chooses how long each node takes to start and to catch up.
     varies_starts: bool = False
     #: The workload's operations up to this time are repeated until the steps are done. 0 repeats nothing.
     load_period_us: int = 0
+    #: The level with which the cluster was formatted. 0 is the highest of its release.
+    metadata_version: int = 0
+
+    @property
+    def releases(self) -> list[str]:
+        """The releases on which steps start nodes."""
+        return list(dict.fromkeys(filter(None, (step.settings.get(RELEASE) for step in self.steps))))
+
+    @property
+    def follows_levels(self) -> bool:
+        """Whether the nodes can differ in the feature levels that they support, or have replayed."""
+        return bool(self.metadata_version or self.releases or any(step.feature for step in self.steps))
+
+    @property
+    def upgrades_quorum(self) -> bool:
+        """Whether a static quorum can become dynamic."""
+        return any(step.feature == KRAFT_VERSION for step in self.steps)
 
     @property
     def changes_hosts(self) -> bool:
-        """Whether nodes have their own files, or a step acts on a node or a znode."""
-        return bool(self.nodes) or any(step.nodes or step.target or step.path for step in self.steps)
+        """Whether nodes have their own files, or a step acts on a node, a znode or a feature."""
+        return (
+            bool(self.nodes)
+            or self.follows_levels
+            or any(step.nodes or step.target or step.path for step in self.steps)
+        )
 
     def to_data(self) -> dict[str, Any]:
         """Return the procedure as `spec.json` stores it."""
@@ -170,7 +205,8 @@ class Procedure:
             "nodes": {str(node): dict(changes) for node, changes in self.nodes.items()},
             "cluster_id": self.cluster_id,
             "chroot": self.chroot,
-            "checks_stored_voters": self.checks_stored_voters,
+            "other_release": self.other_release,
             "varies_starts": self.varies_starts,
             "load_period_us": self.load_period_us,
+            "metadata_version": self.metadata_version,
         }

@@ -1,5 +1,6 @@
 """Messages between brokers and the active controller, including forwarded admin requests."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,12 +11,22 @@ class BrokerRegistrationRequest:
 
     incarnation_id: a random id that each broker process generates.
     is_migrating_zk_broker: the broker still runs in ZooKeeper mode.
+    supported: the highest level of each feature, if a procedure changes releases or levels.
     """
 
     broker_id: int
     incarnation_id: str
     previous_broker_epoch: int = -1
     is_migrating_zk_broker: bool = False
+    supported: Mapping[str, int] = field(default_factory=dict, repr=False)
+
+
+@dataclass(slots=True)
+class ControllerRegistrationRequest:
+    """ControllerRegistration (70), with the highest level of each feature. The response is an `AdminResponse`."""
+
+    controller_id: int
+    supported: Mapping[str, int]
 
 
 @dataclass(slots=True)
@@ -114,6 +125,7 @@ class AdminRequest:
         delete-acl         {principal, operation, permission, resource_type, resource_name}
         elect-leader       {topic, partition, election_type: "preferred"|"unclean"}
         reassign           {topic, partition, replicas: [id, ...] or None to cancel}
+        update-feature     {feature, level, is_upgrade}
         describe-quorum    {}
         add-controller     {node_id, directory_id}   AddRaftVoter (80), which the quorum's leader answers
         remove-controller  {node_id, directory_id}   RemoveRaftVoter (81), likewise

@@ -381,9 +381,12 @@ class ReplicaCore(Component):
 
     # --- recording the history ------------------------------------------------------------------------------------
 
+    def reports_voters(self) -> bool:
+        """Return whether the history needs its voter set. That of a static quorum is in the header."""
+        return self.may_join
+
     def _observe_voters(self) -> None:
-        """Record the voter set in the history. A static quorum does not need this."""
-        if self.may_join:
+        if self.reports_voters():
             latest = self.log.voters.latest
             value = {
                 "voters": [list(voter) for voter in self.voter_set],

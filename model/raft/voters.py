@@ -7,7 +7,7 @@ not (KRaftControlRecordStateMachine).
 In a new cluster, the voter set is on the disks of the first controllers (`kafka-storage format --initial-controllers`),
 and the first leader writes it to the log. Brokers and later controllers find the quorum through the bootstrap servers.
 
-Not modelled: the upgrade from kraft.version 0 to 1 (Kafka 4.1 and later).
+`model.procedures.quorum_upgrade` has the upgrade from kraft.version 0 to 1.
 """
 
 from collections.abc import Sequence

@@ -39,7 +39,7 @@ HARMLESS = [
     Harmless(
         "Only a quorum has such entries.",
         "BrokerRegistrationChangeRecord OfflineReplicasRecord FeatureLevelRecord ZkBrokerRecord "
-        "ZkMigrationStateRecord VotersRecord",
+        "ZkMigrationStateRecord VotersRecord SupportedLevelRecord",
         ("broker cache", "controller context", "handover", "dual writes"),
     ),
     Harmless(
@@ -89,7 +89,7 @@ def valid_spec(name: str, victim: int | None, restarts: bool, has_pause: bool) -
     scenario, roles = SCENARIOS[name], correct_run(name).roles
     faults = [fault("kill", victim, scenario.quiet_us + 10_000, 100_000)] if restarts else []
     if has_pause:
-        bystanders = roles["standby-controller" if name == "kraft" else "zookeeper-follower"]
+        bystanders = roles["standby-controller" if scenario.mode == "kraft" else "zookeeper-follower"]
         start_us = 2_000_000 if victim is None else scenario.quiet_us - 100_000
         faults.append(fault("pause", bystanders[-1], start_us, scenario.quiet_us + 500_000 - start_us))
     result = run(scenario.spec(*faults))

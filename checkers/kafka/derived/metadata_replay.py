@@ -108,6 +108,8 @@ class MetadataReplay:
                 return {"scalar/next_producer_id": fields["next_producer_id"]}
             case "FeatureLevelRecord":
                 return {f"scalar/feature {fields['name']}": fields["level"]}
+            case "SupportedLevelRecord":
+                return {"scalar/{role} {node_id} supports {name}".format_map(fields): fields["level"] or None}
             case "ZkBrokerRecord":
                 return {f"scalar/zk broker {fields['broker_id']}": 1 if fields["is_migrating"] else None}
             case "ZkMigrationStateRecord":

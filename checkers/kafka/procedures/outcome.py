@@ -125,6 +125,14 @@ class ProcedureOutcome(ProcedureChecker):
         else:
             self._check_split(end)
             self._check_end(end, self._heal)
+        if releases := dict.fromkeys(
+            file.release for file in self.state.timeline.all(ev.NodeConfigured) if file.release
+        ):
+            note = (
+                f"the nodes ran Kafka {' and '.join(releases)}. The formats of records and requests are not "
+                "simulated; test them with `fencepost real kafka --upgrade-to`"
+            )
+            self.notes.append(Note.of(NoteKind.PROCEDURE, "formats", note))
         self.notes += suspension_notes(self.state.policy)
         return super().finish()
 

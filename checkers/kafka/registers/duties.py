@@ -6,6 +6,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import is_cleaned_up
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
+from fencepost.histories.vocabulary import MetadataApplied
 
 #: Each internal topic, and the setting for its number of partitions.
 _INTERNAL_TOPICS = {
@@ -38,6 +39,8 @@ class Duties:
                 return "deleted topic"
             case Kind.SETTING if is_removal and on_zookeeper and self._uses_cleanup(topic, entry.name):
                 return "deleted topic"
+            case Kind.SETTING if self._is_for_eligible_leaders(entry, version):
+                return "eligible leader replicas"
             case Kind.TOPIC if is_removal and on_zookeeper and self._may_have_old_mark(topic):
                 return "earlier deletion of this name"
             case Kind.REGISTRATION if on_zookeeper or not is_removal:
@@ -55,6 +58,17 @@ class Duties:
         # In ZooKeeper, a broker that loses the race to create the topic still writes its settings.
         first = self._registers.versions(entry)[1]
         return version.is_of_new_topic or (on_zookeeper and first.is_of_new_topic and first.value == version.value)
+
+    def _is_for_eligible_leaders(self, entry: Entry, version: Version) -> bool:
+        """Whether the batch that enables them adds the cluster's minimum, or removes that of one broker."""
+        if entry.name != "min.insync.replicas" or not entry.resource.startswith("broker:"):
+            return False
+        if not isinstance(version.event, MetadataApplied):
+            return False
+        return (version.before if entry.resource == "broker:" else version.value) is None and any(
+            kind == "FeatureLevelRecord" and fields["name"] == "eligible.leader.replicas.version" and fields["level"]
+            for _, kind, fields in version.event.records
+        )
 
     def _uses_cleanup(self, topic: str, setting: str) -> bool:
         """Whether a controller may still be removing the settings of a deleted topic. It removes each only once."""

@@ -9,10 +9,11 @@ from fencepost.harness.advice.planned.differences import Differences, difference
 from fencepost.harness.advice.planned.migration_progress import is_migrating, progress_of
 from fencepost.harness.advice.planned.nodes import Nodes, deployed_nodes, on_same_hosts, with_copies
 from fencepost.harness.advice.planned.roll import Move, Roll
+from fencepost.harness.advice.planned.upgrade import upgrade_of
 from fencepost.harness.cluster_files.described.description import Description, Platform
 from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactName, unread
-from fencepost.harness.cluster_files.described.own_settings import checks_stored_voters
 from fencepost.harness.runtime.text.name_lists import some
+from fencepost.harness.simulation.procedures.releases import other_release
 from fencepost.harness.simulation.procedures.validation import check_settings
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -52,6 +53,8 @@ class PlannedChange:
     #: Why a simulation without a failure would prove nothing.
     doubts: Sequence[str]
     notes: Sequence[str]
+    #: Why a rollback that works in the simulation would prove nothing.
+    open_return: str | None
 
     def spec_with(self, steps: Sequence[Step]) -> RunSpec:
         """Return the run that takes these steps from today's state."""
@@ -79,11 +82,12 @@ def planned_change(
     versions = [version_of(files.release or RELEASE_OF_MODE[spec.mode]) or (0, 0) for files in (today, planned)]
     problems = checks.new_problems(spec, today, old, new, (versions[0], versions[1]))
     spec, fixed = _with_mode(spec, old, new), {*typed, _OFFSETS_PARTITIONS}
-    roll = Roll(old, new, spec, fixed)
-    spec = _with_procedure(spec, roll, old, new, planned)
-    differences = differences_of(today, planned, (old, new), fixed)
-    if planned.release != today.release:
-        differences.untested.insert(0, "the release")
+    upgrade = upgrade_of(today, planned, spec.mode)
+    differences = differences_of(today, planned, (old, new), fixed, upgrade.derived)
+    differences.untested[:0] = upgrade.untested
+    differences.rehearsed += sorted({statement.words for statement in upgrade.derived})
+    roll = Roll(*upgrade.nodes_on_releases(old, new), spec, fixed)
+    spec = upgrade.today_of(_with_procedure(spec, roll, old, new, planned))
     facts = _failing_facts(planned, spec, vouched, [*_untested_facts(differences)])
     wrong = [fact for fact in facts if fact.holds is False and fact.name in (FactName.CLUSTER, FactName.ENSEMBLE)]
     open_facts = [fact for fact in (*facts, *_failing_facts(today, spec, vouched)) if fact not in wrong]
@@ -99,12 +103,14 @@ def planned_change(
         *(problem.sentence for problem in problems if problem.gap and not problem.headline),
         *checks.last_replicas(spec, today, old, new),
     ]
-    moves = [] if other_rolls else roll.moves(planned.platform, restarts_all=planned.release != today.release)
+    moves = [] if other_rolls else upgrade.around(roll.moves(planned.platform, planned.release != today.release))
     if moves and spec.mode == "migration" and not is_migrating(today) and not is_migrating(planned):
         contradictions.append(_LEFT_BEHIND)
         moves = [] if any(node.role is Role.COMBINED for node in new.values()) else moves
-    notes = [*_notes(spec, old, new, differences), *(one.sentence for one in problems if not (one.gap or one.headline))]
-    change = PlannedChange(spec, roll, moves, differences, contradictions, list(dict.fromkeys(doubts)), notes)
+    notes = [*upgrade.notes, *_notes(spec, old, new, differences)]
+    notes += [problem.sentence for problem in problems if not (problem.gap or problem.headline)]
+    doubts = list(dict.fromkeys(doubts))
+    change = PlannedChange(spec, roll, moves, differences, contradictions, doubts, notes, upgrade.open_return)
     if moves:
         for name, node in new.items():
             file = roll.file_of(node)
@@ -133,7 +139,7 @@ def _with_procedure(spec: RunSpec, roll: Roll, old: Nodes, new: Nodes, planned: 
         procedure,
         cluster_id=next(iter(cluster_ids), procedure.cluster_id),
         chroot=next((node.chroot for node in old.values() if CONNECT in node.lists), ""),
-        checks_stored_voters=checks_stored_voters(planned.release),
+        other_release=other_release(planned.release),
     )
     # Fewer partitions than Kafka's 50 take less time, and fail in the same ways as long as each broker has one.
     partitions = max(3, spec.shape.brokers * max(1, len(set(spec.shape.racks))))

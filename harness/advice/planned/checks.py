@@ -119,9 +119,11 @@ def shorter_retention(today: Description, planned: Description) -> Iterator[str]
         [{item.name: item for item in own} for _, own in description.nodes if "broker" in roles_of(own)]
         for description in (today, planned)
     ]
+    if not all(files):
+        return
     for name, words in ((TIME, time_words), (SIZE, size_words)):
         falls: dict[tuple[int | None, int], list[Policy]] = {}
-        for topic in [*today.topics, NEW_TOPIC] if all(files) else ():
+        for topic in [*today.topics, NEW_TOPIC]:
             own = {item.name: item for item in (*topic.stated_settings, *topic.other_settings)}
             before, after = (
                 min(filter(None, (Policy(topic, own, file).limit(name) for file in nodes)), default=None)

@@ -26,7 +26,7 @@ from fencepost.model.configuration.migration import migration_preconditions
 from fencepost.model.configuration.node import mode_of, read_as
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import whole_number
-from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CONNECT, MIGRATION, ROLES, VOTERS
+from fencepost.model.procedures.settings import CONNECT, MIGRATION, ROLES
 
 #: The last release that can migrate.
 MIGRATING_RELEASE = "3.9"
@@ -162,13 +162,9 @@ def _refused_files(description: Description) -> Iterator[str]:
             yield f"{source} and {sources[node_id]} have the id {node_id}; give each node its own"
         if stage_of(properties) is Stage.MIGRATING_CONTROLLER and "broker" in roles_of(properties):
             yield f"{source}: a combined node cannot migrate; give the controllers their own nodes"
-        needed = {Stage.MIGRATING_CONTROLLER: CONNECT, Stage.HYBRID: VOTERS}.get(stage_of(properties))
-        named = {item.name for item in properties if item.value}
-        if needed and needed not in named and not (needed == VOTERS and BOOTSTRAP_SERVERS in named):
-            yield f"{source}: with {MIGRATION}=true the node does not start without {needed}; set it"
         mode = mode_of(properties) or "zk"
         try:
-            given, shape = read_as(properties, mode, MIGRATING_RELEASE)
+            given, shape = read_as(properties, mode, MIGRATING_RELEASE, is_complete=True)
         except PropertyError as error:
             yield from error.lines()
             continue

@@ -127,7 +127,8 @@ def _crashes(change: PlannedChange, whole: RunSpec) -> Iterator[tuple[int, RunSp
         others = [broker for broker in whole.shape.broker_ids() if broker not in tuple(step.nodes)]
         crashes = [(target, 0) for target in (*roles, *(f"node {broker}" for broker in others[:1]))]
         # The step's own node crashes as it stops, or just after its start.
-        crashes.append((f"node {step.nodes[0]}", session_us // 9 if step.action in (Action.START, Action.ADD) else 0))
+        own_delay_us = session_us // 9 if step.action in (Action.START, Action.ADD) else 0
+        crashes += [(f"node {node_id}", own_delay_us) for node_id in step.nodes[:1]]
         for target, delay_us in crashes:
             trigger = Trigger(f"{STEP}{number}", delay_us=delay_us)
             yield number, whole.with_schedule([Fault("kill", 3 * session_us, at_point=trigger, target=target, draws=0)])
@@ -148,6 +149,8 @@ def rehearse(
 ) -> Rehearsal:
     """Simulate the change, in `jobs` processes."""
     rehearsal = Rehearsal(change, must_roll_back, gaps=list(change.doubts), notes=list(change.notes))
+    if change.open_return:
+        (rehearsal.gaps if must_roll_back else rehearsal.notes).append(change.open_return)
     if not change.moves:
         if not change.doubts and not change.contradictions:
             rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")

@@ -33,7 +33,7 @@ from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
 from fencepost.histories.text.durations import measured_duration
-from fencepost.model.configuration.migration import PROTOCOL_VERSION
+from fencepost.model.configuration.startup import PROTOCOL_VERSION
 
 MOST_PARTITIONS = 100_000
 _PARTITIONS_PER_TOPIC = 10

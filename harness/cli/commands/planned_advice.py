@@ -108,15 +108,23 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
 
 
 def _headline(rehearsal: Rehearsal) -> str:
-    if failure := rehearsal.decisive:
+    if (failure := rehearsal.decisive) and failure.harm is Harm.NO_RETURN:
+        return f"NOT SAFE: after {_no_return_words(rehearsal.change, failure)}."
+    if failure:
         return f"NOT SAFE: at step {failure.step} the cluster {_harm_words(rehearsal.change, failure)}."
     if rehearsal.verdict == INVALID:
         return "NOT SAFE: the planned files do not fit together, or do not fit today's cluster."
     if rehearsal.verdict == UNKNOWN:
         return "UNKNOWN: the change was not fully rehearsed."
     if rehearsal.failures:
-        return f"PASSED, but after step {rehearsal.failures[0].step} the cluster cannot go back to today's files."
+        return f"PASSED, but after {_no_return_words(rehearsal.change, rehearsal.failures[0])}."
     return "PASSED: the cluster works and has all its data, also with a crash at each step."
+
+
+def _no_return_words(change: PlannedChange, failure: StepFailure) -> str:
+    step = change.steps[failure.step]
+    action = f" ({step.words})" if step.feature else ""
+    return f"step {failure.step}{action} the cluster cannot go back to today's files"
 
 
 def _names(change: PlannedChange, node_ids: Collection[object]) -> list[str]:
@@ -124,11 +132,15 @@ def _names(change: PlannedChange, node_ids: Collection[object]) -> list[str]:
 
 
 def _harm_words(change: PlannedChange, failure: StepFailure) -> str:
-    harm = "stays down, or a part of it" if failure.harm is Harm.STAYS_DOWN else failure.harm
+    harm = "stays down, or a part of it" if failure.harm is Harm.STAYS_DOWN else str(failure.harm)
+    if failure.harm is Harm.STAYS_DOWN and (step := change.steps.get(failure.step)) and step.feature:
+        harm = f"does not reach that {step.feature}, or stays down"
     return harm if failure.crashed is None else f"{harm}, if {some(_names(change, [failure.crashed]))} crashes"
 
 
 def _step_words(change: PlannedChange, step: Step) -> str:
+    if step.feature:
+        return step.words
     names = _names(change, step.nodes)
     settings = [] if step.action is Action.STOP else change.roll.changed_settings(names[0])
     return f"{step.action} {some(names)}" + (f" ({some(settings)})" if settings else "")

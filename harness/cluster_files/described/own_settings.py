@@ -9,14 +9,10 @@ from dataclasses import replace
 from fencepost.harness.cluster_files.described.description import Description, node_id_of, roles_of, values_of
 from fencepost.harness.cluster_files.described.identities import chroot_of
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.node import mode_of, read_server_file
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.procedures.settings import ALL_ZOOKEEPERS, CLUSTER_ID, CONNECT, VOTERS
 from fencepost.model.procedures.steps import Procedure
-
-#: The first release that does not compare a node's voters with its file quorum-state.
-_IGNORES_STORED_VOTERS = (3, 8)
 
 
 def modelled_settings(properties: Iterable[Property], release: str | None) -> dict[str, str]:
@@ -37,11 +33,6 @@ def simulated_ids(description: Description, spec: RunSpec) -> list[int | None]:
     ranked = sorted(range(len(nodes)), key=lambda index: nodes[index][0] or 0)
     numbered = {index: nodes[index][1].pop(0) for index in ranked if nodes[index][1]}
     return [numbered.get(index) for index in range(len(nodes))]
-
-
-def checks_stored_voters(release: str | None) -> bool:
-    """Return whether a node of this release refuses to start with other voters than before."""
-    return (version_of(release) or _IGNORES_STORED_VOTERS) < _IGNORES_STORED_VOTERS
 
 
 def with_own_settings(procedure: Procedure, description: Description, spec: RunSpec, typed: Iterable[str]) -> Procedure:
@@ -76,5 +67,4 @@ def with_own_settings(procedure: Procedure, description: Description, spec: RunS
         nodes=nodes,
         cluster_id=next(iter(cluster_ids), procedure.cluster_id),
         chroot=next(iter(chroots), "").rstrip("/"),
-        checks_stored_voters=checks_stored_voters(description.release),
     )

@@ -12,6 +12,14 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+from fencepost.model.configuration.features import (
+    CHANGEABLE,
+    FEATURES,
+    LEVEL_NAMES,
+    LOWEST_SIMULATED,
+    METADATA_VERSION,
+    metadata_level,
+)
 from fencepost.model.configuration.known import (
     is_known_to_brokers,
     known_zookeeper_names,
@@ -19,10 +27,12 @@ from fencepost.model.configuration.known import (
     zookeeper_fields,
 )
 from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.releases import named_release
 from fencepost.model.procedures import settings as names
 from fencepost.model.procedures.nodes import CLUSTER_ID_ZNODE
 from fencepost.model.procedures.steps import (
     ABOVE_QUORUM,
+    RELEASE,
     Action,
     Changes,
     Condition,
@@ -41,21 +51,24 @@ from fencepost.nemesis.kinds.administration import AdministrationKind
 MOST_STEPS = 200
 #: The faults of administration that are one request. A step of that name has the same fields.
 _REQUESTS = {Action(name): kind for name, kind in KINDS.items() if isinstance(kind, AdministrationKind)}
-#: The other faults of administration that have a step with another name.
+#: Other names of steps, mostly those of the faults of administration.
 _SYNONYMS: dict[str, dict[str, str]] = {
     "add-controller": {"do": Action.ADD_VOTER},
     "remove-controller": {"do": Action.REMOVE_VOTER},
+    "unregister": {"do": Action.UNREGISTER_BROKER},
     "add-broker": {"do": Action.ADD, "as": Role.BROKER},
 }
 #: An action -> the fields that it needs, and those that it may have.
 _FIELDS: dict[Action, tuple[tuple[str, ...], tuple[str, ...]]] = {
     **dict.fromkeys(Action, (("node",), ())),
-    Action.START: (("node",), ("settings", "until")),
-    Action.RESTART: (("node",), ("settings", "until")),
-    Action.ADD: (("node", "as"), ("settings", "until", "initial_voters")),
-    Action.FORMAT: (("node",), ("settings", "initial_voters", "files")),
+    Action.START: (("node",), ("settings", "until", RELEASE)),
+    Action.RESTART: (("node",), ("settings", "until", RELEASE)),
+    Action.ADD: (("node", "as"), ("settings", "until", "initial_voters", RELEASE)),
+    Action.FORMAT: (("node",), ("settings", "initial_voters", "files", RELEASE)),
     Action.WIPE: (("node",), ("files",)),
     Action.RESTORE: (("node",), ("from", "files")),
+    Action.UPGRADE_FEATURE: (("feature",), ("level",)),
+    Action.DOWNGRADE_FEATURE: (("feature", "level"), ()),
     Action.STOP_QUORUM: ((), ()),
     Action.SET_ZNODE: (("path", "value"), ()),
     Action.DELETE_ZNODE: (("path",), ()),
@@ -104,15 +117,18 @@ def stored_procedure(data: Any, where: str) -> Procedure:
     """Read the field `procedure` of a spec."""
     reader, steps = FieldReader(data, where, "the procedure"), StepReader(where)
     procedure = Procedure(steps.read(reader.take("steps", is_a(list, "a list"))))
+    is_before_3_8 = reader.take("checks_stored_voters", is_a(bool, "true or false"), False)  # as 0.5.0 stored it
     procedure = replace(
         procedure,
         nodes=steps.nodes(reader.take("nodes", is_a(dict, "an object"), {})),
         cluster_id=reader.take("cluster_id", is_a(str, "a text"), procedure.cluster_id),
         chroot=reader.take("chroot", is_a(str, "a text"), ""),
-        checks_stored_voters=reader.take("checks_stored_voters", is_a(bool, "true or false"), False),
+        other_release=reader.take("other_release", is_a(str, "a text"), "3.7" if is_before_3_8 else ""),
         varies_starts=reader.take("varies_starts", is_a(bool, "true or false"), False),
         load_period_us=reader.take("load_period_us", whole(0), 0),
     )
+    if level := reader.take("metadata_version", whole(0), 0):
+        procedure = replace(procedure, metadata_version=read_metadata_level(level, f"{where}: metadata_version"))
     reader.finish()
     return procedure
 
@@ -150,13 +166,18 @@ class StepReader:
         _check_fields(action, data, where)
         if action in _REQUESTS:
             return _request(action, data, where)
+        if "feature" in data:
+            return _feature_step(action, data, where)
+        settings = self._settings(data.get("settings", {}), where)
+        if RELEASE in data:
+            settings = {**settings, RELEASE: _release(data[RELEASE], where)}
         nodes = _nodes(data["node"], where) if "node" in data else ()
         reader = FieldReader(stored_times(data, {"for": "for_us"}, where), where, "the step")
         step = Step(
             action,
             nodes=nodes or (),
             target=data["node"] if nodes is None else "",
-            settings=self._settings(data.get("settings", {}), where),
+            settings=settings,
             role=_named(Role, data["as"], f"{where}: as") if "as" in data else None,
             until=_named(Condition, data["until"], f"{where}: until") if "until" in data else None,
             duration_us=reader.take("for_us", whole(1), 0),
@@ -176,16 +197,49 @@ class StepReader:
     def _settings(self, data: Any, where: str) -> Changes:
         if not isinstance(data, dict):
             raise InputError(f'{where}: settings must be an object, such as {{"min.insync.replicas": 2}}')
-        changes = {}
+        changes: dict[str, str | None] = {}
         for written, value in data.items():
             name, text = names.NODE_ID if written == "broker.id" else written, setting_text(value)
             if name in _VALUES and text and not re.fullmatch(_VALUES[name][0], text, re.ASCII):
                 raise InputError(f"{where}: {name} is {text!r:.60}; give a value such as {_VALUES[name][1]}")
-            if name in _VALUES or _is_modelled(name, text, where):
+            if name in CHANGEABLE:
+                raise InputError(f"{where}: {name} is a feature, and no setting; use the step upgrade-feature")
+            if name == RELEASE:
+                changes[name] = _release(value, where)
+            elif name in _VALUES or _is_modelled(name, text, where):
                 changes[name] = text
             elif name not in self.not_modelled:
                 self.not_modelled.append(name)
         return changes
+
+
+def _release(value: Any, where: str) -> str:
+    if not isinstance(value, str) or not re.fullmatch(r"\d\.\d{1,2}(\.\d{1,2})?", value, re.ASCII):
+        raise InputError(f'{where}: release is {value!r:.60}; give a text such as "4.1.1"')
+    named_release(value, "kraft", f"{where}: release")
+    return value if value.count(".") == 2 else f"{value}.0"
+
+
+def read_metadata_level(value: Any, where: str) -> int:
+    """Return the level of a metadata.version that can be simulated."""
+    level = metadata_level(str(value)) if type(value) in (str, int) else None
+    if level is None or level < LOWEST_SIMULATED:
+        known = f'"{LEVEL_NAMES[LOWEST_SIMULATED]}" to "{LEVEL_NAMES[max(LEVEL_NAMES)]}"'
+        raise InputError(f"{where} is {value!r:.60}; the simulated levels of {METADATA_VERSION} are {known}")
+    return level
+
+
+def _feature_step(action: Action, data: Mapping[str, Any], where: str) -> Step:
+    feature, level = data["feature"], data.get("level")
+    if feature not in FEATURES:
+        raise InputError(f"{where}: feature is {feature!r:.60}; {did_you_mean(str(feature), FEATURES)}")
+    if feature not in CHANGEABLE:
+        raise InputError(f"{where}: a change of {feature} is not simulated; try it with `real kafka --upgrade-to`")
+    if "level" in data and feature == METADATA_VERSION:
+        level = read_metadata_level(level, f"{where}: level")
+    elif "level" in data and (type(level) is not int or level not in (0, 1)):
+        raise InputError(f"{where}: level is {level!r:.60}; {feature} can be 0 or 1")
+    return Step(action, feature=feature, level=level)
 
 
 def setting_text(value: Any) -> str | None:

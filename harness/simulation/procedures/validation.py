@@ -6,6 +6,7 @@ from typing import Any
 
 from fencepost.harness.simulation.procedures.nemesis import target_of
 from fencepost.harness.simulation.procedures.reading import is_of_zookeeper
+from fencepost.harness.simulation.procedures.releases import check_levels, check_other_release, spec_on_release
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
@@ -21,7 +22,7 @@ from fencepost.model.procedures.settings import (
     listed_ids,
     settings_of_new,
 )
-from fencepost.model.procedures.steps import REMOVALS, Action, Changes, Condition, Group, Role, Step
+from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Condition, Group, Role, Step
 from fencepost.nemesis.kinds import KINDS
 
 _MOST_NODES = 60
@@ -31,6 +32,7 @@ def config_of_node(spec: RunSpec, settings: NodeSettings) -> EffectiveConfig:
     """Return the configuration of one node. Raises InputError if its settings contradict each other."""
     if settings.is_zookeeper:
         return config_of(replace(spec, zookeeper_properties=settings.over(spec.zookeeper_properties)))
+    spec = spec_on_release(spec, settings[RELEASE]) if settings[RELEASE] else spec
     properties = settings.over(spec.properties)
     # A node starts even if its defaults ask for more replicas than there are brokers yet.
     factors = [
@@ -84,6 +86,8 @@ def check_procedure(spec: RunSpec, where: str) -> None:
             raise InputError(
                 f"{where}: fault {index}: {fault.kind} steers a generated migration; in a procedure, use steps"
             )
+    check_levels(spec, where)
+    check_other_release(spec, [settings for _, settings in all_settings(spec, where)], where)
 
 
 def _candidates(group: Group, nodes: dict[int, NodeSettings]) -> list[int]:
@@ -150,6 +154,8 @@ def check_settings(spec: RunSpec, settings: NodeSettings, changes: Changes, wher
     _check_ids([node_id for name in SERVER_LISTS for node_id in listed_ids(settings[name])], where)
     if spec.mode != "migration" and (settings.is_migrating or bool(settings[ROLES]) != (spec.mode == "kraft")):
         raise InputError(f'{where}: these settings mix ZooKeeper and KRaft; give the schedule "mode": "migration"')
+    if spec.mode == "migration" and settings[ROLES] and not (settings[RELEASE] or "3.").startswith("3."):
+        raise InputError(f'{where}: a migration runs on Kafka 3.9; rehearse the upgrade after it with "mode": "kraft"')
     if spec.mode == "migration" and settings.is_broker and settings.is_controller:
         raise InputError(f"{where}: a migration has no combined nodes; give it one role")
     try:

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from command_line import in_process
 from soak_cases import soak_after
+from written_procedures import assert_valid, findings, spec_of, step, written
 
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.run_spec import build_spec
-from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
@@ -37,31 +37,12 @@ def _in_folder(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
 
-def step(action: str, node: object = None, settings: object = None, **fields: object) -> dict[str, object]:
-    given = {"do": action, "node": node, "settings": settings, **fields}
-    return {name.rstrip("_"): value for name, value in given.items() if value is not None}
-
-
-def written(*steps: object, **fields: object) -> Path:
-    Path("steps.json").write_text(json.dumps({**fields, "steps": steps}))
-    return Path("steps.json")
-
-
-def spec_of(schedule: Path, seed: int = 1, is_campaign: bool = False, **options) -> RunSpec:
-    return build_spec(seed, SimulationOptions(schedule=schedule, **options), is_campaign=is_campaign).spec
-
-
-def findings(result: RunResult) -> dict[tuple[str, str | None], str]:
-    return {(each.rule, each.key): each.message for checked in result.results for each in checked.violations}
-
-
-def assert_valid(result: RunResult) -> None:
-    assert result.verdict == "valid", (findings(result), result.gaps)
-
-
 @pytest.mark.parametrize(
     ("incident", "rule", "number"),
     [
+        pytest.param("late_downgrade", WORKS, 4, marks=pytest.mark.soak),
+        pytest.param("stale_registration", "StepEnds", 5, marks=pytest.mark.soak),
+        pytest.param("early_bootstrap_servers", WORKS, 1, marks=pytest.mark.soak),
         ("cluster_id", WORKS, 1),
         ("second_ensemble", "NoSplitCluster", 1),
         pytest.param("second_migration", DATA, 10, marks=pytest.mark.soak),
@@ -134,8 +115,8 @@ RIGHT = {
 }
 WRONG = {
     "is not formatted": (WORKS, 2, {}, step("wipe", 1), step("start", 1)),
-    "the node id 2, and its disk 1": (WORKS, 3, {}, step("back-up", 1), step("restore", 2, from_=1), step("start", 2)),
-    "not in its own": (WORKS, 1, {}, step("add", 104, as_="controller")),
+    "the node id 1, and its file 2": (WORKS, 3, {}, step("back-up", 1), step("restore", 2, from_=1), step("start", 2)),
+    "must be one of controller.quorum.voters": (WORKS, 1, {}, step("add", 104, as_="controller")),
     "file quorum-state": (WORKS, 1, {"cluster": {"release": "3.7"}}, step("restart", 1, {VOTERS: "101,102,103,104"})),
     "ZooKeeper has the cluster id generated": (WORKS, 1, ZK, step("restart", 1, {"zookeeper.connect": "201,202/new"})),
     "the cluster id other": (WORKS, 2, ZK, step("set-znode", path="/cluster/id", value="other"), step("restart", 1)),

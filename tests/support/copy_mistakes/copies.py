@@ -149,7 +149,7 @@ class Copy(NamedTuple):
     restarts: bool = False
 
 
-_QUORUM, _ENSEMBLE = ("kraft", "migration"), ("zk", "migration")
+_QUORUM, _ENSEMBLE = ("kraft", "migration", "levels"), ("zk", "migration")
 COPIES = {
     "active controller": Copy(RECORDS, _QUORUM, "active-controller", partial(_image, "controller"), True),
     "standby controller": Copy(RECORDS, _QUORUM, "standby-controller", partial(_image, "controller"), True),

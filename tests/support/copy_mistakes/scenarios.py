@@ -3,6 +3,7 @@
 from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.procedures.steps import Action, Procedure, Step
 
 _MS = 1000
 _ACL = {"key": "topic:payroll", "operation": "READ", "permission": "ALLOW"}
@@ -58,6 +59,11 @@ SCENARIOS = {
         {"properties": {**_SNAPSHOTS, **_DIRECTORIES, "fencepost.quorum.dynamic": "true"}},
         (fault("shutdown", 3, 1800 * _MS, 1000 * _MS), fault("log-directory-failure", 2, 3400 * _MS, 2000 * _MS)),
         ({"at_us": 2500 * _MS, "f": "unregister-broker", "key": "3", "retry": True},),
+    ),
+    "levels": Scenario(
+        "kraft",
+        4000 * _MS,
+        {"properties": _SNAPSHOTS, "procedure": Procedure((Step(Action.WAIT, duration_us=1),), metadata_version=25)},
     ),
     "zk": Scenario(
         "zk",

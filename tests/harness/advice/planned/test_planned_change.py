@@ -246,3 +246,63 @@ def test_a_switch_to_kraft_in_place_is_explained_without_steps(command):
 def test_the_removal_of_the_only_copy_of_some_offsets_fails(command):
     today = [kraft(node, 101).replace("offsets", "default.replication.factor=3\noffsets") for node in (101, 1, 2, 3, 4)]
     assert rehearsed(command, today, today[:-1])[0] == 1
+
+
+def steps_of(change) -> list[str]:
+    return [step.words for step in change.steps.values()]
+
+
+RAISED = "upgrade-feature metadata.version=4.1-IV1"
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "steps"),
+    [
+        (strimzi(), strimzi(version="4.1.1"), ["restart 1 on 4.1.1", RAISED]),
+        (strimzi(), strimzi(version="4.1.1", metadataVersion="3.9-IV0"), ["restart 1 on 4.1.1"]),
+        (strimzi(version="4.1.1", metadataVersion="3.9"), strimzi(version="4.1.1"), [RAISED]),
+        (
+            strimzi(version="4.1.1"),
+            strimzi(version="4.0.1"),
+            ["downgrade-feature metadata.version=4.0-IV3", "restart 1 on 4.0.1"],
+        ),
+        (
+            compose("a", "a"),
+            [compose("a", "a")[0].replace("4.0.0", "4.1.1")],
+            ["stop 1, 2", "start 1 on 4.1.1", "start 2 on 4.1.1"],
+        ),
+    ],
+    ids=["Strimzi raises the level", "pinned", "no longer pinned", "downgrade", "image"],
+)
+def test_an_upgrade_is_derived_from_the_files(today, planned, steps):
+    change = change_of(today, planned)
+    assert (steps_of(change), change.doubts, change.open_return) == (steps, [], None)
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "phrase"),
+    [
+        (strimzi(version="3.7.0"), strimzi(version="3.8.0"), "the release from 3.7.0 to 3.8.0"),
+        (strimzi(version="3.8.0"), strimzi(version="4.0.0"), "4.0-IV3 (which cannot be undone)"),
+        (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "3.9.1")], "the release from 4.0.0 to 3.9.1"),
+        (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "4.1.1", 1)], "services.c1.image"),
+    ],
+    ids=["older releases", "older level", "downgrade at an unknown level", "one of two images"],
+)
+def test_an_upgrade_that_is_not_simulated_leaves_a_doubt(today, planned, phrase):
+    assert any(phrase in doubt for doubt in change_of(today, planned).doubts)
+
+
+@SOAK
+@pytest.mark.parametrize(("pinned", "code"), [({}, 1), ({"metadataVersion": "3.9-IV0"}, 0)])
+def test_an_upgrade_goes_back_only_before_its_level_is_raised(command, pinned, code):
+    status, answer = rehearsed(command, strimzi(), strimzi(version="4.1.1", **pinned), "--must-roll-back")
+    assert (status, f"after step 2 ({RAISED})" in answer["headline"]) == (code, not pinned), answer
+
+
+@SOAK
+@pytest.mark.parametrize(("options", "code"), [((), 0), (("--must-roll-back",), 2)])
+def test_the_rollback_of_a_chart_that_may_raise_the_level_is_unknown(command, options, code):
+    today, planned = ([chart(1)[0].replace("3.8.0", tag)] for tag in ("4.0.0", "4.1.0"))
+    status, answer = rehearsed(command, today, planned, *options)
+    assert (status, "whether the deployment raises" in str(answer)) == (code, True), answer
