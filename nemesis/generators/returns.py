@@ -2,16 +2,18 @@
 
 from dataclasses import replace
 
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.generators.steps.choices import (
     MILLISECOND_US,
+    SILENCE,
     at,
     brief_us,
     cut_from_peers,
     fault_of,
     hold_at,
+    kind_with,
     outlasting_us,
     requests_of,
     stop_of,
@@ -19,9 +21,6 @@ from fencepost.nemesis.generators.steps.choices import (
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.kraft import HERE, hit_by
-
-#: A node has registered again after about so many kinds of message.
-_FIRST_MESSAGES = 16
 
 
 def relapse(context: Context) -> list[Fault]:
@@ -74,24 +73,21 @@ def overtaken_follower(context: Context) -> list[Fault]:
 
 
 def slow_return(context: Context) -> list[Fault]:
-    """Restart a follower, and hold some of its first messages, so that others know of its return before it does."""
-    rng = context.rng
-    faults = [stop_of(context, context.group.follower, rng.choice((brief_us, outlasting_us))(context))]
-    back = fault_of(
-        context.after(*faults), "pause", at(context.after(*faults), FAULT_ENDED), hit_by(context.next_name), 1
-    )
-    faults.append(back)
-    for count in range(1, _FIRST_MESSAGES + 1):
-        if rng.chance(1, 3):
-            sent = Trigger(SENT_NEW, count, context.at_us, after=back.name, by=back.name)
-            faults.append(hold_at(context.after(*faults), sent, brief_us(context)))
-    return faults
+    """Take a follower away. As it returns, its upstream's answers are slow, so its peers know more about it than it."""
+    rng, group = context.rng, context.group
+    # Only a process that stays up serves requests while it registers again.
+    name = "expire-session" if group.upstream == "zookeepers" else kind_with(context, (SILENCE,))
+    away = fault_of(context, name, None, group.follower, outlasting_us(context))
+    context = context.after(away)
+    slow = fault_of(context, "slow", at(context, FAULT_ENDED), hit_by(str(away.name)), 2 * context.timeout_us)
+    latency_us = rng.between(context.timeout_us // 64, context.timeout_us // 16)
+    return [away, replace(slow, others=group.upstream, direction="in", latency_us=latency_us)]
 
 
 def unclean_after_clean(context: Context) -> list[Fault]:
     """Shut the leader down. Later it loses its power, while it has writes that a follower has missed."""
     rng, group, timeout_us = context.rng, context.group, context.timeout_us
-    clean = fault_of(context, "shutdown", None, group.leader, rng.between(timeout_us // 4, timeout_us))
+    clean = fault_of(context, "shutdown", None, group.leader, rng.between(timeout_us, 2 * timeout_us))
     context = context.after(clean)
     rejoined = at(context, FAULT_ENDED, delay_us=rng.between(timeout_us, 2 * timeout_us))
     away = stop_of(context, {**group.follower, "but": clean.name}, 3 * timeout_us, rejoined)

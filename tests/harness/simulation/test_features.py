@@ -14,6 +14,7 @@ from fencepost.harness.simulation.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
+from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
 def seed_with(mode: str, feature: Feature) -> int:
@@ -132,3 +133,20 @@ def test_default_seeds_get_a_partition_reassigned_while_a_broker_is_down():
         elif isinstance(event, ev.Reassign) and event.type == "ok":
             accepted.append(len(down))
     assert max(accepted) >= 2
+
+
+def test_a_seed_with_uneven_returns_sends_a_broker_its_new_epoch_before_zookeeper_does(monkeypatch):
+    """KAFKA-9839 needs this: the broker refused an epoch that was newer than its own."""
+    early, is_stale = [], ControlRequests.is_stale_broker_epoch
+
+    def noting(broker, broker_epoch):
+        early.append(broker_epoch > broker._broker_epoch())
+        return is_stale(broker, broker_epoch)
+
+    monkeypatch.setattr(ControlRequests, "is_stale_broker_epoch", noting)
+    for seed in (seed for seed in range(1000, 1200) if Feature.UNEVEN_RETURNS in features_of("zk", seed)):
+        execution = Execution(RunSpec(seed, "zk", draws_cluster=True))
+        execution.run_until(execution.phases.heal_us)
+        if any(early):
+            break
+    assert any(early)
