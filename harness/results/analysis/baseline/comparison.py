@@ -54,8 +54,10 @@ class MeasureTotals:
         self.seeds += 1
         self.baseline += point.baseline
         self.changed += point.changed
-        self.better += point.increase < 0
-        self.worse += point.increase > 0
+        if point.increase < 0:
+            self.better += 1
+        elif point.increase > 0:
+            self.worse += 1
         if point.increase > (self.worst.increase if self.worst else 0):
             self.worst = point
         if len(self.points) < MOST_POINTS:

@@ -112,6 +112,7 @@ def _isr_changes(events: Sequence[Event]) -> int:
             partition, members = (event.topic_id, event.key), set(event.isr)
             epoch, before = latest.get(partition, (event.leader_epoch, members))
             if event.leader_epoch >= epoch:
-                changes += members != before
+                if members != before:
+                    changes += 1
                 latest[partition] = event.leader_epoch, members
     return changes

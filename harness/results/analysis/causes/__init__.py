@@ -108,7 +108,7 @@ class Causes:
         if not related:
             return steps
         last = related[-1]
-        step = Step(last.time_us, last.node, "change", self._dated(last), [], [last.index], last.index, None)
+        step = self._step_of(last, "change")
         before = sum(other.position < last.index for other in steps)
         return [*steps[:before], step, *(other for other in steps[before:] if other.events != step.events)]
 
@@ -117,19 +117,22 @@ class Causes:
         faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
         indexes = {*faults, *violation.events}
         return [
-            Step(
-                time_us=event.time_us,
-                node=event.node,
-                kind="fault" if event.index in faults else "event",
-                words=self._dated(event),
-                remarks=[],
-                events=[event.index],
-                position=event.index,
-                message=None,
-            )
+            self._step_of(event, "fault" if event.index in faults else "event")
             for event in self._events
             if event.index in indexes and not isinstance(event, ProcedureEnded)
         ]
+
+    def _step_of(self, event: Event, kind: str) -> Step:
+        return Step(
+            time_us=event.time_us,
+            node=event.node,
+            kind=kind,
+            words=self._dated(event),
+            remarks=[],
+            events=[event.index],
+            position=event.index,
+            message=None,
+        )
 
     def _dated(self, event: Event) -> str:
         sentence = event_sentence(event, self.history_index)
