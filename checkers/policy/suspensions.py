@@ -56,7 +56,7 @@ _READERS = {
     "log.retention.check.interval.ms": ("ExpiredRecordsDeleted", "TieringCatchesUp"),
     "producer.id.expiration.ms": ("ProducerKeptUntilExpiry",),
     "group.consumer.*": ("SilentMemberRemoved", "NoEarlyTimeout", "GroupResponseIsTrue"),
-    "group.share.*": ("ShareLockEnds", "ShareDeliveryLimit"),
+    "group.share.[!a]*": ("ShareLockEnds", "ShareDeliveryLimit"),
     "transaction.partition.verification.enable": ("WrittenOnlyIfAdded",),
     "transaction*.ms": ("NoHangingTransaction", "TxnEventuallyEnds"),
 }

@@ -1,7 +1,8 @@
 """The components of a node in a procedure that changes a release or a feature level.
 
-Each node knows the levels that its release supports, registers them, and exits when it replays a higher one. As in
-Kafka, that includes a level which a later record has lowered again, until a snapshot has replaced both records.
+Each node knows the levels that its release supports, and registers them. A controller exits at a higher one.
+As in Kafka, that includes a level which a later record has lowered again, until a snapshot has replaced both records.
+A broker only logs such a record. Its registration is refused, so it exits after initial.broker.registration.timeout.ms.
 
 Not modelled: the versions of records and requests.
 """
@@ -147,7 +148,7 @@ class UpgradingLifecycle(BrokerLifecycle):
         return request
 
     def _on_registration(self, response: BrokerRegistrationResponse | None) -> None:
-        if response is not None and response.error == errors.UNSUPPORTED_VERSION and not self._node.exit_reason:
+        if response is not None and response.error == errors.UNSUPPORTED_VERSION:
             self._node.exit_reason = _lacking(self._node, "the cluster's feature levels (UNSUPPORTED_VERSION)")
         super()._on_registration(response)
 
@@ -161,7 +162,7 @@ class UpgradingLifecycle(BrokerLifecycle):
 
 
 class UpgradingLoader(SkippingLoader):
-    """Stops the broker at a metadata.version that it cannot work with."""
+    """Follows the level from which the metadata has the broker's log directories (KIP-858)."""
 
     _node: KRaftProcess
     _level = 0
@@ -176,20 +177,15 @@ class UpgradingLoader(SkippingLoader):
 
     def start_publishing(self) -> None:
         if self._level < WITH_DIRECTORIES and self._node.config.log_directories > 1:
-            self._exit(f"several log directories need {level_words(METADATA_VERSION, WITH_DIRECTORIES)}")
+            self._node.exit_reason = f"several log directories need {level_words(METADATA_VERSION, WITH_DIRECTORIES)}"
+            self._node.schedule(0, self._node.kill)
         super().start_publishing()
 
     def _follow_level(self) -> None:
         node, before, self._level = self._node, self._level, self.image.level(METADATA_VERSION)
-        if self._level > node.own_config.supported[METADATA_VERSION] and self._level != before:
-            self._exit(_lacking(node, level_words(METADATA_VERSION, self._level)))
-        elif self._publishing and before < WITH_DIRECTORIES <= self._level and node.broker is not None:
+        if self._publishing and before < WITH_DIRECTORIES <= self._level and node.broker is not None:
             assert isinstance(node.broker.lifecycle, UpgradingLifecycle)
             node.broker.lifecycle.register_directories()
-
-    def _exit(self, reason: str) -> None:
-        self._node.exit_reason = reason
-        self._node.schedule(0, self._node.kill)
 
 
 UPGRADING: dict[type, type] = {

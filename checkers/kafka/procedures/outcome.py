@@ -214,12 +214,25 @@ class ProcedureOutcome(ProcedureChecker):
         # A reason that fewer nodes share is nearer to the cause.
         nodes = sorted(unready, key=lambda node: list(unready.values()).count(unready[node]))
         detail = f"; node {nodes[0]} {unready[nodes[0]]}" if nodes else ""
+        problems = []
         if began := self.since(lambda health: health.ensemble_leaders == []):
-            yield began, f"no ZooKeeper server has a majority{detail}"
+            problems.append((began, f"no ZooKeeper server has a majority{detail}"))
         if began := self.since(lambda health: health.quorum_leaders == []):
-            yield began, f"no controller has a majority of the voters{detail}"
-        problems = [(began, f"node {node} {unready[node]}") for node in nodes if (began := self._unready_since(node))]
-        yield from sorted(problems, key=lambda problem: problem[0].index)
+            problems.append((began, f"no controller has a majority of the voters{detail}"))
+        of_nodes = [(began, f"node {node} {unready[node]}") for node in nodes if (began := self._unready_since(node))]
+        problems += sorted(of_nodes, key=lambda problem: problem[0].index)
+        # A lost majority is no cause of what a node has had, for the same reason, since an earlier step.
+        for node in nodes:
+            began = self._same_reason_since(node)
+            if began and self.steps and self._step_of(began) < self._step_of(problems[0][0]):
+                problems.insert(0, (began, f"node {node} {unready[node]}"))
+        yield from problems
+
+    def _step_of(self, event: Event) -> int:
+        return self.state.policy.steps.at(event.index).step
+
+    def _same_reason_since(self, node: str) -> ev.ClusterHealth | None:
+        return self.since(lambda health: health.unready.get(node) == self.healths[-1].unready[node])
 
     def _unready_since(self, node: str) -> ev.ClusterHealth | None:
         return self.since(lambda health: node in health.unready)

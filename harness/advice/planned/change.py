@@ -15,9 +15,10 @@ from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactN
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.simulation.procedures.releases import other_release
 from fencepost.harness.simulation.procedures.validation import check_settings
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
+from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
 from fencepost.model.procedures.settings import CLUSTER_ID, CONNECT, MIGRATION, ROLES, NodeSettings
 from fencepost.model.procedures.steps import Procedure, Role, Step
@@ -144,6 +145,9 @@ def _with_procedure(spec: RunSpec, roll: Roll, old: Nodes, new: Nodes, planned: 
     # Fewer partitions than Kafka's 50 take less time, and fail in the same ways as long as each broker has one.
     partitions = max(3, spec.shape.brokers * max(1, len(set(spec.shape.racks))))
     properties = spec.properties | {_OFFSETS_PARTITIONS: str(partitions)}
+    # No group works today without enough brokers for its offsets, and no step is to blame for that.
+    if config_of(spec).kafka.offsets_topic_replication_factor > spec.shape.brokers:
+        properties[OFFSETS_REPLICATION] = str(spec.shape.brokers)
     return replace(spec, procedure=procedure, faults=[], duration_us=0, properties=properties)
 
 

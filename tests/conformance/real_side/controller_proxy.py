@@ -9,13 +9,14 @@ from functools import partial
 from real_side.proxy import Proxy, end, pass_on, read, send
 
 _API_KEY = struct.Struct(">h")
-_ENVELOPE, _REGISTRATION, _HEARTBEAT = 58, 62, 63
+_FETCH, _ENVELOPE, _REGISTRATION, _HEARTBEAT = 1, 58, 62, 63
 
 
 class ControllerProxy(Proxy):
     """heartbeats: how many have passed.
 
     drops_envelopes: close each connection that carries a forwarded request. envelopes: how many were dropped.
+    holds_metadata: stall each connection that carries a fetch.
     """
 
     def __init__(self, server_port: int) -> None:
@@ -23,7 +24,7 @@ class ControllerProxy(Proxy):
         self._is_to_hold = False
         self._held: list[tuple[socket.socket, bytes]] = []
         self.heartbeats = self.envelopes = 0
-        self.drops_envelopes = False
+        self.drops_envelopes = self.holds_metadata = False
 
     def hold_registrations(self) -> None:
         """From now on, stall each connection that carries a registration."""
@@ -55,6 +56,8 @@ class ControllerProxy(Proxy):
                 if key == _ENVELOPE and self.drops_envelopes:
                     self.envelopes += 1
                     break
+                if key == _FETCH and self.holds_metadata:
+                    return
                 if key == _REGISTRATION and self._is_to_hold:
                     self._held.append((server, frame))
                     return

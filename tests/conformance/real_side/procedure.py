@@ -5,6 +5,7 @@ import json
 import re
 import shutil
 import socket
+import subprocess
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -19,7 +20,7 @@ from fencepost.harness.real.zookeeper.session import QUIET
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.procedures import settings as names
 from fencepost.model.procedures.settings import first_settings, listed_ids, settings_of_new
-from fencepost.model.procedures.steps import Action, Condition, Step
+from fencepost.model.procedures.steps import RELEASE, Action, Condition, Step
 from real_side.node import CLUSTER_ID, format_storage, free_ports, java, write_properties
 from real_side.processes import Processes
 
@@ -29,6 +30,7 @@ _LOGGING = """log4j.rootLogger=WARN, stdout
 log4j.appender.stdout=org.apache.log4j.ConsoleAppender
 log4j.appender.stdout.layout=org.apache.log4j.SimpleLayout
 log4j.logger.org.apache.kafka.metadata.migration=INFO
+log4j.logger.kafka.server.BrokerLifecycleManager=INFO
 log4j.logger.kafka.server.KafkaServer=INFO
 log4j.logger.kafka.server.KafkaRaftServer=INFO
 """
@@ -50,6 +52,10 @@ class RealProcedure:
         #: node -> its port for clients, and two for ZooKeeper's quorum
         self._ports: dict[int, list[int]] = defaultdict(lambda: [next(unused) for _ in range(3)])
         self._log_offsets: dict[int, int] = {}
+        #: The output of the last change of a feature, if that was refused.
+        self.refusal = ""
+        #: node -> the address of a proxy, through which it reaches the only controller
+        self.routes: dict[int, str] = {}
         (processes.folder / "log4j.properties").write_text(_LOGGING)
 
     def begin(self, topic: str) -> None:
@@ -63,15 +69,21 @@ class RealProcedure:
                 shell.create("/cluster/id", json.dumps({"version": "1", "id": CLUSTER_ID}).encode(), makepath=True)
         self.take(Step(Action.START, tuple(node for node in nodes if node not in zookeepers)))
         self.await_brokers()
-        admin = self._admin()
+        admin = self.admin()
         admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(_PATIENCE_S)
-        self._await(lambda: self.has_topic(topic))
+        self.await_value(lambda: self.has_topic(topic))
 
     def take(self, step: Step) -> None:
         """Take one step."""
         if step.action is Action.DELETE_ZNODE:
             with self._shell() as shell:
                 shell.delete(step.path)
+        if step.feature:
+            direction = "upgrade" if step.action is Action.UPGRADE_FEATURE else "downgrade"
+            self.refusal = self._tool("FeatureCommand", direction, "--feature", f"{step.feature}={step.level}")
+        if step.action is Action.UNREGISTER_BROKER:
+            assert not self._tool("ClusterTool", "unregister", "--id", str(step.nodes[0]))
+            return
         for node in step.nodes:
             if self._processes.runs(str(node)):
                 self._processes.terminate(str(node))
@@ -80,13 +92,29 @@ class RealProcedure:
             self._settings[node] = before.changed(step.settings)
             if step.action is Action.FORMAT:
                 shutil.rmtree(self._data(node))
-            elif step.action is not Action.STOP:
+            elif step.action not in (Action.STOP, Action.REMOVE):
                 self._start(node)
         if step.until is Condition.DUAL_WRITES:
-            self._await(lambda: any("to DUAL_WRITE" in self.log(node) for node in self._running()))
+            self.await_value(lambda: any("to DUAL_WRITE" in self.log(node) for node in self._running()))
         elif step.action in (Action.START, Action.ADD, Action.RESTART) and step.until is not Condition.STARTED:
             nodes = self._running() if step.until is Condition.CAUGHT_UP else step.nodes
-            self._await(lambda: all(map(self._has_settled, nodes)))
+            self.await_value(lambda: all(map(self._has_settled, nodes)))
+
+    def _tool(self, name: str, command: str, *arguments: str) -> str:
+        """Run a tool of the first broker's release. Return its output if it fails, and otherwise ""."""
+        broker = self._spec.shape.broker_ids()[0]
+        server = ("--bootstrap-server", self.address(broker))
+        words = (*server, command) if name == "FeatureCommand" else (command, *server)
+        line = java(self._release(broker), f"org.apache.kafka.tools.{name}", *words, *arguments)
+        done = subprocess.run(line, capture_output=True, text=True, timeout=_PATIENCE_S)
+        return done.stdout + done.stderr if done.returncode else ""
+
+    def _release(self, node: int) -> str:
+        return self._settings[node][RELEASE] or self._version
+
+    def exited(self) -> tuple[int, ...]:
+        """Return the nodes that were started, and do not run."""
+        return tuple(sorted(self._log_offsets.keys() - self._running()))
 
     def log(self, node: int) -> str:
         """Return a node's output since its last start."""
@@ -102,7 +130,9 @@ class RealProcedure:
         """Return whether ZooKeeper has the topic, or without ZooKeeper the log of the quorum's leader."""
         if self._spec.mode == "kraft":
             logs = [
-                log for node in self._await(self.leaders) for log in self._data(node).glob("__cluster_metadata-0/*.log")
+                log
+                for node in self.await_value(self.leaders)
+                for log in self._data(node).glob("__cluster_metadata-0/*.log")
             ]
             return any(topic.encode() in log.read_bytes() for log in logs)
         with self._shell() as shell:
@@ -110,19 +140,22 @@ class RealProcedure:
 
     def await_brokers(self) -> None:
         """Wait until the first broker's metadata has all brokers."""
-        self._await(lambda: self._live_brokers() == [node for node, own in self._settings.items() if own.is_broker])
+        self.await_value(
+            lambda: self._live_brokers() == [node for node, own in self._settings.items() if own.is_broker]
+        )
 
     def _live_brokers(self) -> list[int]:
         with contextlib.suppress(KafkaException):
-            return sorted(self._admin().list_topics(timeout=5).brokers)
+            return sorted(self.admin().list_topics(timeout=5).brokers)
         return []
 
-    def _admin(self) -> AdminClient:
-        return AdminClient({"bootstrap.servers": self._address(self._spec.shape.broker_ids()[0]), "log_level": 0})
+    def admin(self) -> AdminClient:
+        """Return a client of the first broker."""
+        return AdminClient({"bootstrap.servers": self.address(self._spec.shape.broker_ids()[0]), "log_level": 0})
 
     @contextlib.contextmanager
     def _shell(self) -> Iterator[KazooClient]:
-        shell = KazooClient(self._address(self._spec.shape.zookeeper_ids()[0]), logger=QUIET)
+        shell = KazooClient(self.address(self._spec.shape.zookeeper_ids()[0]), logger=QUIET)
         shell.start(timeout=_PATIENCE_S)
         try:
             yield shell
@@ -130,7 +163,8 @@ class RealProcedure:
             shell.stop()
             shell.close()
 
-    def _await(self, read: Callable):
+    def await_value(self, read: Callable):
+        """Return the first true result of `read`."""
         deadline_s = time.monotonic() + _PATIENCE_S
         while not (value := read()):
             if time.monotonic() > deadline_s:
@@ -176,7 +210,8 @@ class RealProcedure:
     def _data(self, node: int) -> Path:
         return self._processes.folder / f"{node}.data"
 
-    def _address(self, node: int) -> str:
+    def address(self, node: int) -> str:
+        """Return the host and the port on which a node listens."""
         return f"127.0.0.1:{self._ports[node][0]}"
 
     def _start(self, node: int) -> None:
@@ -191,7 +226,7 @@ class RealProcedure:
         self._log_offsets[node] = log.stat().st_size
         main = "org.apache.zookeeper.server.quorum.QuorumPeerMain" if is_zookeeper else "kafka.Kafka"
         logging = (f"-Dlog4j.configuration=file:{folder}/log4j.properties",)
-        self._processes.start(str(node), java(self._version, main, str(file), heap_mb=HEAP_MB, options=logging))
+        self._processes.start(str(node), java(self._release(node), main, str(file), heap_mb=HEAP_MB, options=logging))
 
     def _prepare_zookeeper(self, node: int) -> dict[str, str]:
         self._data(node).mkdir(exist_ok=True)
@@ -211,18 +246,21 @@ class RealProcedure:
     def _prepare_kafka(self, node: int) -> dict[str, str]:
         settings, data = self._settings[node], self._data(node)
         if settings[names.ROLES] and not data.exists():
-            format_storage(self._version, node, data)
+            format_storage(self._release(node), node, data)
             if settings[names.CLUSTER_ID]:
                 identity = data / "meta.properties"
                 identity.write_text(identity.read_text().replace(CLUSTER_ID, _OTHER_CLUSTER_ID))
         properties = {
             "node.id" if settings[names.ROLES] else "broker.id": str(node),
             "log.dirs": str(data),
-            "listeners": f"{'CONTROLLER' if settings.is_controller else 'PLAINTEXT'}://{self._address(node)}",
+            "listeners": f"{'CONTROLLER' if settings.is_controller else 'PLAINTEXT'}://{self.address(node)}",
             "controller.listener.names": settings[names.VOTERS] and "CONTROLLER",
             names.ROLES: settings[names.ROLES],
             names.MIGRATION: settings[names.MIGRATION],
-            names.VOTERS: ",".join(f"{voter}@{self._address(voter)}" for voter in listed_ids(settings[names.VOTERS])),
-            names.CONNECT: ",".join(map(self._address, listed_ids(settings[names.CONNECT]))),
+            names.VOTERS: ",".join(
+                f"{voter}@{self.routes.get(node) or self.address(voter)}"
+                for voter in listed_ids(settings[names.VOTERS])
+            ),
+            names.CONNECT: ",".join(map(self.address, listed_ids(settings[names.CONNECT]))),
         }
-        return _COMMON | {name: value for name, value in properties.items() if value}
+        return _COMMON | settings.over({}) | {name: value for name, value in properties.items() if value}

@@ -1,6 +1,7 @@
 """Procedures that change a release or a feature level, and the checks of a node's start that depend on its release."""
 
 import json
+from pathlib import Path
 
 import pytest
 from written_procedures import assert_valid, findings, spec_of, step, written
@@ -16,6 +17,7 @@ from fencepost.model.configuration.features import changes_format, metadata_leve
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
 
+EXAMPLES = Path(__file__).parents[3] / "examples" / "procedures"
 METADATA, KRAFT, ELR = "metadata.version", "kraft.version", "eligible.leader.replicas.version"
 VOTERS, WORKS = "controller.quorum.voters", "ProcedureLeavesWorkingCluster"
 SMALL = {"controllers": 1, "brokers": 1}
@@ -202,3 +204,11 @@ def test_the_levels_of_metadata_version_have_kafkas_numbers():
     names = ("3.3-IV3", "3.6-IV2", "3.7", "3.9.1", "4.0-IV1", "27", "4.4", "4.9")
     assert [metadata_level(name) for name in names] == [7, 14, 19, 21, 23, 27, 33, None]
     assert [changes_format(*pair) for pair in ((25, 29), (21, 25), (29, 30))] == [False, True, True]
+
+
+@pytest.mark.soak
+def test_as_released_enabling_eligible_leader_replicas_can_lose_records():
+    careless, careful = (EXAMPLES / "eligible_leaders" / f"{name}.json" for name in ("careless", "careful"))
+    assert ("ProcedureKeepsData", "step 5") in findings(run(spec_of(careless, as_released=True)))
+    assert_valid(run(spec_of(careless, repaired=True)))
+    assert_valid(run(spec_of(careful, as_released=True)))
