@@ -139,7 +139,7 @@ CHANGE = """
 from fencepost.plugin import LeaderElection
 class Mine(LeaderElection):
     def choose_leader(self, election):
-        return super().choose_leader(election)
+        return election.candidates[-1] if election.candidates else None
 """
 
 
