@@ -304,5 +304,5 @@ def test_an_upgrade_goes_back_only_before_its_level_is_raised(command, pinned, c
 @pytest.mark.parametrize(("options", "code"), [((), 0), (("--must-roll-back",), 2)])
 def test_the_rollback_of_a_chart_that_may_raise_the_level_is_unknown(command, options, code):
     today, planned = ([chart(1)[0].replace("3.8.0", tag)] for tag in ("4.0.0", "4.1.0"))
-    status, answer = rehearsed(command, today, planned, *options)
+    status, answer = rehearsed(command, today, planned, "--assume=right-guesses", *options)
     assert (status, "whether the deployment raises" in str(answer)) == (code, True), answer
