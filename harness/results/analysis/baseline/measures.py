@@ -42,7 +42,7 @@ LOSSES = {
 
 
 def measured(header: Header, events: Sequence[Event], claims: Iterable[Claim]) -> dict[Measure, int]:
-    """Return the figures of a finished run. One is left out if the run lacks its subject, such as a failover."""
+    """Return the figures of a finished run. The downtime of writes is left out if no client has written."""
     counts = {claim.id: claim.counts for claim in claims}
     records = counts.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS))
     offsets = counts.get(ClaimId(ClaimKind.COMMITTED_OFFSETS))
@@ -52,8 +52,8 @@ def measured(header: Header, events: Sequence[Event], claims: Iterable[Claim]) -
         Measure.LOST_OFFSETS: offsets[Count.LOST] + offsets[Count.EXPECTED_LOSSES] if offsets else 0,
         Measure.UNREAD_RECORDS: records[Count.NOT_READ] if records else 0,
         Measure.WRITE_DOWNTIME: write_downtime_us(events),
-        Measure.LEADER_FAILOVER: _mean_us(all_outages, LEADER),
-        Measure.CONTROLLER_FAILOVER: _mean_us(all_outages, CONTROLLER),
+        Measure.LEADER_FAILOVER: _total_us(all_outages, LEADER),
+        Measure.CONTROLLER_FAILOVER: _total_us(all_outages, CONTROLLER),
         Measure.LEADER_ELECTIONS: _leader_elections(events),
         Measure.CONTROLLER_ELECTIONS: max(0, sum(isinstance(event, ev.ControllerClaimed) for event in events) - 1),
         Measure.ISR_CHANGES: _isr_changes(events),
@@ -92,9 +92,9 @@ def _waits_for_acknowledgement(events: Sequence[Event]) -> Iterator[tuple[int, i
         yield began_us, event.time_us
 
 
-def _mean_us(all_outages: Iterable[Outage], service: str) -> int | None:
-    lengths_us = [outage.length_us for outage in all_outages if outage.what == service]
-    return sum(lengths_us) // len(lengths_us) if lengths_us else None
+def _total_us(all_outages: Iterable[Outage], service: str) -> int:
+    """Add up the outages. A mean would look better for a change that adds short ones."""
+    return sum(outage.length_us for outage in all_outages if outage.what == service)
 
 
 def _leader_elections(events: Sequence[Event]) -> int:
