@@ -171,6 +171,24 @@ class AssignorTrustsClaims(LeaderAssignment):
         return {member: list(claim.partitions) for member, claim in claims.items()}
 
 
+class RefusesEarlyClaim(ConsumerGroups):
+    """A load fails if a member claims a partition that another one seems to hold."""
+
+    def group_of_record(self, shard: GroupPartition, key: ConsumerKey, value: object) -> ConsumerGroup | None:
+        group = super().group_of_record(shard, key, value)
+        claimed = value.held if isinstance(value, CurrentAssignment) else ()
+        if group is not None and any(group.held.get(one, key.member_id) != key.member_id for one in claimed):
+            raise ReplayError(f"the record {key} claims a partition that another member holds")
+        return group
+
+
+class CountsReturningStaticMember(ConsumerGroups):
+    """A full group takes a static member with a new member id for one more."""
+
+    def is_full(self, group: ConsumerGroup, member_id: str, instance_id: str | None) -> bool:
+        return super().is_full(group, member_id, None)
+
+
 _NEW = (("group.protocol", "consumer"),)
 _AUTO_COMMIT = ("enable.auto.commit", "true")
 _STRATEGY = "partition.assignment.strategy"
@@ -390,5 +408,30 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsPartitionsAfterReset, AssignorTrustsClaims),
         consumer_properties=((_STRATEGY, "org.apache.kafka.clients.consumer.CooperativeStickyAssignor"),),
         releases=Affected(first="2.4", fixed=("2.7.2", "2.8.1", "3.0.0"), product=Product.CLIENT),
+    ),
+    KnownBug(
+        "KAFKA-19862",
+        "kraft",
+        "A coordinator's load fails if the log is compacted meanwhile. It misses the record in which a member releases "
+        "a partition, and refuses the next member's claim.",
+        "PR apache/kafka#20907; ConsumerGroup.addPartitionEpochs",
+        (),
+        (RefusesEarlyClaim,),
+        also=("ReplayEqualsMemory",),
+        releases=Affected(first="4.0", fixed=("4.0.2", "4.1.2", "4.2.0")),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a coordinator can fail to load its groups",
+    ),
+    KnownBug(
+        "KAFKA-20601",
+        "kraft",
+        "A full group refuses a static member that only replaces itself.",
+        "PR apache/kafka#22356; GroupMetadataManager.throwIfConsumerGroupIsFull",
+        (),
+        (CountsReturningStaticMember,),
+        also=(_FENCING,),
+        releases=Affected(first="4.0", fixed=("4.3.2", "4.4.0")),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a static member of a full group cannot restart",
     ),
 )

@@ -7,7 +7,10 @@ from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
+from fencepost.model.controller.partition_change import PartitionChangeBuilder
+from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
+from fencepost.model.controller.result import Result
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration, PartitionRegistration
 from fencepost.model.protocol import errors
@@ -104,6 +107,21 @@ class KeepsEarlierRemovals(ReplicationControl):
 
     def must_replace_removals(self, leaving: tuple[int, ...]) -> bool:
         return bool(leaving)
+
+
+class AwaitsRemovedAdditions(PartitionChangeBuilder):
+    """A reassignment waits for all replicas that were being added, even if it removes them."""
+
+    def awaited_replicas(self, replicas: tuple[int, ...]) -> tuple[int, ...]:
+        return (*super().awaited_replicas(replicas), *self.target_adding)
+
+
+class CountsExpiredHeartbeats(QuorumController):
+    """A heartbeat that has timed out in the queue renews the session when its turn comes."""
+
+    def _process_heartbeat(self, request: BrokerHeartbeatRequest, deadline_us: int) -> Result:
+        self.cluster.heartbeats.renew_session(request.broker_id, request.broker_epoch, self._node.now_us)
+        return super()._process_heartbeat(request, deadline_us)
 
 
 BUGS: tuple[KnownBug, ...] = (
@@ -248,5 +266,30 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.0", seen=("4.4.0",)),
         harm="changing a running reassignment can leave a partition with too few replicas",
         workaround="cancel a reassignment before you change it",
+    ),
+    KnownBug(
+        "REASSIGNMENT-STUCK",
+        "kraft",
+        "A changed reassignment never ends if it adds no replica and drops one that was being added. The controller "
+        "keeps that replica among those to add, and waits for it in an ISR from which it has just taken it out.",
+        "ReplicationControlManager.changePartitionReassignment and maybeCompleteReassignment of 4.4",
+        ("ReassignmentEnds",),
+        (AwaitsRemovedAdditions,),
+        also=("ReassignmentTakesEffect", "AcceptedOperationEnds"),
+        releases=Affected(first="4.3", seen=("4.4.0",)),
+        condition=Condition.REPLICAS,
+        harm="a running reassignment that is changed to drop a new replica never ends",
+        workaround="cancel a reassignment before you change it",
+    ),
+    KnownBug(
+        "KAFKA-17793",
+        "kraft",
+        "A controller whose thread was blocked for a whole session fences healthy brokers. Their heartbeats count only "
+        "when that thread takes them from its queue.",
+        "PR apache/kafka#17502; BrokerHeartbeatManager of 3.9",
+        ("NoSpuriousFencing",),
+        (CountsHandledHeartbeatsOnly, CountsExpiredHeartbeats),
+        releases=Affected(first="3.5", fixed=("4.0.0",), note="Earlier releases have KAFKA-15019, which is worse."),
+        harm="a slow controller fences healthy brokers",
     ),
 )

@@ -4,11 +4,12 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic_state import Group, Member
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
-from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Offsets
 from fencepost.model.broker.groups.records import GroupValue, OffsetValue
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
+from fencepost.model.protocol.group import OffsetFetchRequest
 
 
 class NoCommitFencing(GroupCoordinator):
@@ -101,6 +102,30 @@ class StoresOldStaticMember(GroupMembership):
     @staticmethod
     def _with_replacement(group: Group, old: Member, new: Member) -> GroupValue:
         return GroupMembership._with_replacement(group, old, old)
+
+
+class DeletesGroupWithPendingOffsets(GroupCoordinator):
+    """The expiry of offsets deletes an empty group whose only offsets are in an open transaction.
+
+    A fetch then finds no group, until a member or another commit creates it again. In Kafka that outlasts a failover.
+    """
+
+    #: The pending offsets of the groups that were deleted.
+    _orphans: tuple[OffsetValue, ...] = ()
+
+    def _expire(self, shard: GroupPartition) -> None:
+        super()._expire(shard)
+        committed = {group_id for group_id, _ in shard.latest}
+        for offsets in shard.pending.values():
+            for key, (_, commit) in offsets.items():
+                if key.group not in committed and not shard.group(key.group).members:
+                    self._orphans = (*self._orphans, commit)
+
+    def visible_offsets(self, shard: GroupPartition, request: OffsetFetchRequest) -> Offsets:
+        offsets = super().visible_offsets(shard, request)
+        own = [commit for (group_id, _), commit in offsets.items() if group_id == request.group]
+        is_deleted = own and all(commit in self._orphans for commit in own) and not shard.group(request.group).members
+        return {} if is_deleted else offsets
 
 
 BUGS: tuple[KnownBug, ...] = (
@@ -243,5 +268,19 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         releases=Affected(first="0.9", fixed=("4.0.0",), read=("3.9",)),
         harm="a coordinator returns old offsets after a failed load",
+    ),
+    KnownBug(
+        "KAFKA-19163",
+        "kraft",
+        "The expiry of offsets deletes a group whose only offsets are in an open transaction. After the commit, a "
+        "fetch finds no group, and returns no offset.",
+        "PR apache/kafka#19496; OffsetMetadataManager.cleanupExpiredOffsets",
+        ("CommittedOffsetReadable", "StableOffsetFetch", "CommittedOffsetLinearizable"),
+        (DeletesGroupWithPendingOffsets,),
+        kafka_config=(("offsets.retention.check.interval.ms", "500"),),
+        workload="transactions",
+        releases=Affected(first="4.0", fixed=("4.0.1", "4.1.0")),
+        condition=Condition.TRANSACTIONS,
+        harm="the first offsets that a transaction commits for a group without members can be lost",
     ),
 )

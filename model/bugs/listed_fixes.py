@@ -19,14 +19,16 @@ def _fix(
     mode: Literal[Mode, "any"] = "kraft",
     first: str = "",
     product: Product = Product.KAFKA,
+    note: str = "",
 ) -> KnownBug:
     """Return the entry of a ticket. fixed: the first release with the fix on each branch, separated by spaces."""
-    releases = Affected(first=first, fixed=tuple(fixed.split()), is_reported=not fixed, product=product)
+    releases = Affected(first=first, fixed=tuple(fixed.split()), is_reported=not fixed, product=product, note=note)
     sentence = f"{harm[0].upper()}{harm[1:]}."
     return KnownBug(ticket, mode, sentence, ticket, (), (), releases=releases, condition=condition, harm=harm)
 
 
 _TXN, _NEW_GROUPS, _VOTERS = Condition.TRANSACTIONS, Condition.CONSUMER_PROTOCOL, Condition.DYNAMIC_QUORUM
+_OLD_TIMING = "The model has the timeouts and backoffs of 4.0.0 in every release."
 
 #: The group coordinator that KRaft clusters use from 4.0 on.
 _COORDINATOR = (
@@ -42,7 +44,6 @@ _COORDINATOR = (
     _fix("KAFKA-19716", "4.0.2 4.1.1 4.2.0", "a coordinator can run out of memory while it loads", first="4.0"),
     _fix("KAFKA-19064", "4.1.0", "one failed response stops a coordinator's other responses", first="4.0"),
     _fix("KAFKA-19449", "4.0.2 4.1.2 4.2.0", "a member waits for a partition that it holds itself", _NEW_GROUPS),
-    _fix("KAFKA-20601", "4.3.2 4.4.0", "a full group refuses a static member's restart", _NEW_GROUPS),
     _fix("KAFKA-20747", "4.4.0", "a member's former instance id stays in its group", _NEW_GROUPS),
     _fix("KAFKA-19431", "4.2.0", "a member keeps partitions of a topic that it has unsubscribed from", _NEW_GROUPS),
     _fix("KAFKA-17228", "4.0.0", "a static member cannot replace its classic predecessor", _NEW_GROUPS),
@@ -66,9 +67,6 @@ _OFFSETS_AND_TRANSACTIONS = (
     _fix("KAFKA-17941", "3.9.2", "an empty batch makes a transaction coordinator load for ever", _TXN, "any"),
     _fix("KAFKA-19367", "4.0.1 4.1.0", "InitProducerId raises the epoch twice when it aborts", _TXN, first="4.0"),
     _fix("KAFKA-18202", "4.1.0", "a transaction's first batch may have any sequence number", _TXN, first="4.0"),
-    _fix(
-        "KAFKA-19690", "3.9.2 4.0.2 4.1.1 4.2.0", "a producer fails fatally when its transaction times out", _TXN, "any"
-    ),
     _fix("KAFKA-20322", "4.2.1 4.3.0", "during an upgrade, older brokers cannot read markers", _TXN, first="4.2"),
     _fix("KAFKA-19990", "3.9.2 4.0.2 4.1.2 4.2.0", "a refused request for producer ids can stop a broker", mode="any"),
 )
@@ -80,7 +78,12 @@ _METADATA = (
     _fix("KAFKA-18920", "3.9.1 4.0.0", "controllers report kraft.version 0 for a dynamic quorum", _VOTERS),
     _fix("KAFKA-18979", "4.0.0", "a stray metadata record hides the real kraft.version", _VOTERS),
     _fix("KAFKA-19964", "4.4.0", "a node that is still catching up reports a wrong metadata.version"),
-    _fix("KAFKA-19294", "3.9.2 4.0.1 4.1.0", "one slow heartbeat is enough to get a healthy broker fenced"),
+    _fix(
+        "KAFKA-19294",
+        "3.9.2 4.0.1 4.1.0",
+        "one slow heartbeat is enough to get a healthy broker fenced",
+        note=_OLD_TIMING,
+    ),
     _fix("KAFKA-19350", "4.2.0", "an exception in a topic policy makes the controller fail over"),
     _fix("KAFKA-20247", "4.2.1 4.3.0", "a controller whose registration times out never tries again"),
     _fix("KAFKA-19192", "4.0.1 4.1.0", "an upgraded node does not start with an old bootstrap file", first="4.0"),
@@ -91,7 +94,13 @@ _QUORUM = (
     _fix("KAFKA-17973", "3.9.1 4.0.0", "a replica refuses a voter set that has changed by several voters", _VOTERS),
     _fix("KAFKA-18001", "3.9.1 4.0.0", "a voter cannot report its new address", _VOTERS),
     _fix("KAFKA-20380", "4.2.1 4.3.0", "a controller can advertise a wrong address", Condition.CONTROLLERS),
-    _fix("KAFKA-18345", "3.9.2 4.0.1 4.1.0", "candidates can keep splitting the vote", Condition.CONTROLLERS),
+    _fix(
+        "KAFKA-18345",
+        "3.9.2 4.0.1 4.1.0",
+        "candidates can keep splitting the vote",
+        Condition.CONTROLLERS,
+        note=_OLD_TIMING,
+    ),
     _fix(
         "KAFKA-19354", "4.2.0", "a broker can keep fetching metadata from nodes that do not lead", Condition.CONTROLLERS
     ),
@@ -118,6 +127,7 @@ _OLDER = (
     _fix("KAFKA-15450", "3.5.2 3.6.0", "a migration starts with several log directories", mode="migration"),
     _fix("KAFKA-15799", "3.6.1 3.7.0", "a broker keeps topics that a full update lacks", mode="migration"),
     _fix("KAFKA-16463", "3.7.1 3.8.0", "a broker keeps the metadata log of an abandoned quorum", mode="migration"),
+    _fix("KAFKA-16757", "3.7.1 3.8.0", "a broker does not register its log directories after an upgrade", first="3.7"),
     _fix("KAFKA-17457", "3.8.1 3.9.0", "a migration starts without metadata transactions", mode="migration"),
     _fix("KAFKA-18635", "4.0.0", "a replica stays eligible after a crash", Condition.ELIGIBLE_LEADERS, first="4.0"),
     _fix("KAFKA-10687", "2.7.0", "a timed-out transaction fences its producer", _TXN, "any"),

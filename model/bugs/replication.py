@@ -1,5 +1,9 @@
 """Known bugs of partition replication: real ones, and checks that are removed on purpose."""
 
+from collections.abc import Mapping
+from dataclasses import replace
+from types import MappingProxyType
+
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
@@ -8,6 +12,7 @@ from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.protocol.records import RecordBatch
 
 
 class NoFetchEpochFencing(Partition):
@@ -148,6 +153,37 @@ class RemembersFollowers(Partition):
             state.end_offset, state.broker_epoch = known.end_offset, known.broker_epoch
             state.last_fetch_us, state.last_fetch_leader_end_offset = caught_up_us, self.log.end_offset
         return state
+
+
+class TakesResponsesOfOldEpochs(ReplicaFetcher):
+    """A response counts if its fetch offset still fits, whatever the leader epoch of its request."""
+
+    def is_current(self, partition: Partition, request: FetchRequest) -> bool:
+        return super().is_current(partition, replace(request, current_leader_epoch=partition.leader_epoch))
+
+
+class SendsFromRefilledFile(Partition):
+    """A response to a follower is a range of the log file. Until it has arrived, it changes with that file."""
+
+    #: For each follower, the fetch offset and the response of its last fetch that found records.
+    _under_way: Mapping[int, tuple[int, FetchResponse]] = MappingProxyType({})
+
+    def read(self, request: FetchRequest, high_watermark: int) -> FetchResponse:
+        response = super().read(request, high_watermark)
+        if request.replica_id >= 0 and response.batches:
+            self._under_way = {**self._under_way, request.replica_id: (request.fetch_offset, response)}
+        return response
+
+    def append_as_follower(self, batches: tuple[RecordBatch, ...]) -> None:
+        super().append_as_follower(batches)
+        for offset, response in self._under_way.values():
+            size_bytes = sum(batch.size_bytes for batch in response.batches)
+            refilled = (
+                self.log.read(offset, size_bytes, self.log.end_offset) if offset >= self.log.local_start_offset else ()
+            )
+            # Bytes from the middle of a batch fail their checksum, and the follower drops them.
+            if refilled and refilled[0].base_offset == offset:
+                response.batches = refilled
 
 
 BUGS: tuple[KnownBug, ...] = (
@@ -350,5 +386,32 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.3", read=("3.9.1", "4.1")),
         condition=Condition.REPLICAS,
         harm="a leader can commit with the old offset of a follower that has truncated",
+    ),
+    KnownBug(
+        "KAFKA-18991",
+        "any",
+        "A follower takes the response to a fetch of an earlier leader epoch. If that response has a diverging epoch, "
+        "the follower truncates records that have been committed since.",
+        "PR apache/kafka#19223; AbstractFetcherThread.processFetchRequest",
+        ("StrongIsr", "WeakIsr", "LeaderCandidateCompleteness", "NoStaleAuthority", "NoSupersededRole"),
+        (TakesResponsesOfOldEpochs,),
+        also=("LeaderCompleteness", "NoAckedRecordLost"),
+        releases=Affected(fixed=("3.9.1", "4.0.1", "4.1.0")),
+        condition=Condition.REPLICAS,
+        harm="a follower can truncate committed records when leadership moves away and back",
+    ),
+    KnownBug(
+        "KAFKA-18723",
+        "any",
+        "A follower appends batches of a later epoch than that of its fetch. A deposed leader has sent them from a "
+        "file that it had truncated and refilled, and they hide a divergence. The metadata log has the same race, "
+        "which is not simulated.",
+        "PR apache/kafka#18852; UnifiedLog.appendAsFollower",
+        ("LogMatching", "StrongIsr", "WeakIsr", "LeaderCandidateCompleteness"),
+        (SendsFromRefilledFile,),
+        also=("LeaderCompleteness", "NoAckedRecordLost"),
+        releases=Affected(fixed=("3.9.1", "4.0.1", "4.1.0")),
+        condition=Condition.REPLICAS,
+        harm="a follower can keep records that its leader does not have",
     ),
 )

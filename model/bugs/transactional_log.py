@@ -7,6 +7,7 @@ from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
 
@@ -67,6 +68,15 @@ class CompactsEpochStart(Compaction):
 
     def marks_epoch_start(self, batch: RecordBatch, previous: RecordBatch | None) -> bool:
         return False
+
+
+class VerifiesBeforeEpochCheck(Partition):
+    """A batch of an old epoch is refused as unverified, which is fatal, before its epoch is looked at."""
+
+    def batch_error(self, batch: RecordBatch, guard: VerificationGuard | None) -> str | None:
+        if batch.is_transactional and not self.is_verified(batch, guard):
+            return errors.INVALID_TXN_STATE
+        return super().batch_error(batch, guard)
 
 
 BUGS: tuple[KnownBug, ...] = (
@@ -171,5 +181,18 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", seen=("4.4.0",)),
         condition=Condition.REPLICAS,
         harm="replicas of a compacted topic differ below the high watermark",
+    ),
+    KnownBug(
+        "KAFKA-19690",
+        "any",
+        "A batch that arrives just after its transaction has timed out gets INVALID_TXN_STATE. The producer could "
+        "have recovered from INVALID_PRODUCER_EPOCH.",
+        "PR apache/kafka#20534; UnifiedLog.analyzeAndValidateProducerState",
+        (),
+        (VerifiesBeforeEpochCheck,),
+        also=("NoSpuriousFatalError",),
+        releases=Affected(first="3.6", fixed=("3.9.2", "4.0.2", "4.1.1", "4.2.0")),
+        condition=Condition.TRANSACTIONS,
+        harm="a producer fails fatally when its transaction times out",
     ),
 )

@@ -113,8 +113,11 @@ class PartitionChangeBuilder:
         """Return the target replicas that must be in the ISR before a reassignment ends (KAFKA-19975).
 
         These are the new ones. If the replication factor falls, they are all, so that the ISR does not shrink with it.
+        Kafka also waits for a new replica that a changed reassignment removes again (REASSIGNMENT-STUCK).
         """
-        return replicas if len(self.target_adding) < len(self.target_removing) else self.target_adding
+        if len(self.target_adding) < len(self.target_removing):
+            return replicas
+        return tuple(replica for replica in self.target_adding if replica in replicas)
 
     # --- election -------------------------------------------------------------------------------------------------
 

@@ -2,6 +2,8 @@
 
 The controller keeps the removing replicas of the first reassignment if the second removes none. In the control, the
 first is cancelled before the second is sent.
+
+REASSIGNMENT-STUCK: it keeps the adding replicas in the same way, so a return to the original replicas never ends.
 """
 
 import pytest
@@ -20,7 +22,7 @@ from fencepost.harness.real.kafka.observation.metadata_records import MetadataSc
 from fencepost.model.configuration.shape import Shape
 
 #: A topic -> the replicas of its reassignments, in order. None cancels.
-_TARGETS = {"changed": ((2,), (1, 2)), "cancelled": ((2,), None, (1, 2))}
+_TARGETS = {"changed": ((2,), (1, 2)), "cancelled": ((2,), None, (1, 2)), "undone": ((1, 2), (1,))}
 
 
 def replicas(bed: RealKRaftTestbed) -> dict[str, tuple[int, ...]]:
@@ -32,7 +34,7 @@ def replicas(bed: RealKRaftTestbed) -> dict[str, tuple[int, ...]]:
 
 @pytest.mark.conformance
 @pytest.mark.exhaustive
-def test_a_partition_ends_with_fewer_replicas_than_were_requested() -> None:
+def test_a_partition_ends_with_other_replicas_than_were_requested() -> None:
     schemas = MetadataSchemas(jars_or_skip(VERSIONS[-1]))
     with kraft_nodes(VERSIONS[-1], Shape(controllers=1, brokers=2, combined=True), {}) as nodes:
         bed = RealKRaftTestbed(nodes, schemas)
@@ -45,4 +47,4 @@ def test_a_partition_ends_with_fewer_replicas_than_were_requested() -> None:
                     assert Administrator(connection).do(Reassign(topic, target)) == (None, ())
         bed.start(2)
         bed.until("broker 2 is in sync", lambda: all(2 in bed.view(1, f"{topic}-0").isr for topic in _TARGETS))
-        assert replicas(bed) == {"changed": (2,), "cancelled": (1, 2)}
+        assert replicas(bed) == {"changed": (2,), "cancelled": (1, 2), "undone": (1, 2)}

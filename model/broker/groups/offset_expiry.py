@@ -53,7 +53,7 @@ class OffsetExpiry(GroupOffsets):
     def _has_expired(self, shard: GroupPartition, key: OffsetKey) -> bool:
         commit = shard.latest[key]
         if shard.stable.get(key) is not commit or shard.is_pending(key):
-            return False  # not committed yet, or in a transaction (KAFKA-19163)
+            return False  # not committed yet, or in a transaction
         since_us = self.unused_since_us(shard.group(key.group), key.partition[0], commit)
         if since_us is None:
             return False

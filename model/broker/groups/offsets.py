@@ -18,7 +18,7 @@ from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
 from fencepost.model.broker.groups.consumer_records import GROUP, ConsumerKey
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.loader import GroupLoader
-from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, WaitingFetch, Write
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, Offsets, WaitingFetch, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
@@ -199,6 +199,10 @@ class GroupOffsets(GroupLoader):
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
+    def visible_offsets(self, shard: GroupPartition, request: OffsetFetchRequest) -> Offsets:
+        """Return the offsets that a fetch reads. A group with pending offsets is never deleted (KAFKA-19163)."""
+        return shard.latest if request.require_stable else shard.stable
+
     def handle_offset_fetch(self, request: OffsetFetchRequest, reply: Reply) -> None:
         """Handle OffsetFetch. An unknown offset is -1, without an error."""
         shard, error = self.loaded_shard_of(request.group)
@@ -207,7 +211,7 @@ class GroupOffsets(GroupLoader):
         if shard is None or error is not None:
             reply.send(OffsetFetchResponse(error))
             return
-        offsets = shard.latest if request.require_stable else shard.stable
+        offsets = self.visible_offsets(shard, request)
         partitions = request.partitions
         if partitions is None:
             partitions = tuple(sorted(partition for group_id, partition in offsets if group_id == request.group))
