@@ -39,6 +39,8 @@ class GapKind(StrEnum):
     NOT_TRIGGERED = "not-triggered"
     #: A case of NOT_CHECKED: the run has met a known bug of a client library that `--accept` names.
     ACCEPTED = "accepted"
+    #: A case of NOT_CHECKED: as released, the run has failed only because of flaws of Kafka that `--accept` names.
+    ACCEPTED_FLAW = "accepted-flaw"
     #: A case of NOT_CHECKED: a client has asked for a feature of Kafka that Fencepost lacks, such as share groups.
     MISSING_FEATURE = "missing-feature"
     #: A case of NOT_CHECKED: input fares differently after the faults, and no run without faults has had that input.
@@ -71,6 +73,7 @@ _CASES = {
     GapKind.IDLE_WORKLOAD: GapKind.NOT_CHECKED,
     GapKind.IDLE_RULE: GapKind.NOT_CHECKED,
     GapKind.ACCEPTED: GapKind.NOT_CHECKED,
+    GapKind.ACCEPTED_FLAW: GapKind.NOT_CHECKED,
     GapKind.MISSING_FEATURE: GapKind.NOT_CHECKED,
     GapKind.NEEDS_CONTROL: GapKind.NOT_CHECKED,
     GapKind.NEEDS_EFFECTS: GapKind.NOT_CHECKED,

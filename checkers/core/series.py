@@ -2,6 +2,8 @@
 
 A series is INVALID if a run is. It is UNKNOWN if a run is, unless that run is set aside. A run is set aside only if
 chance explains each of its gaps, and only up to a share of all runs. Its comparisons do not count.
+A run that failed only because of accepted flaws of Kafka is set aside too. It has tested something, so no share limits
+these, but some other run must have passed.
 
 Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
 If a checker had crashed in one of the two, the campaign would be UNKNOWN.
@@ -42,6 +44,7 @@ def is_accepted(gaps: Iterable[Gap]) -> bool:
 
 def is_by_chance(gaps: Sequence[Gap], kinds: Collection[GapKind]) -> bool:
     """Whether a run has gaps, and all are of these kinds, or follow from a bug that the user has accepted."""
+    kinds = (*kinds, GapKind.ACCEPTED_FLAW)
     if is_accepted(gaps):
         kinds = (*kinds, *_AFTER_ACCEPTED)
     return bool(gaps) and all(gap.kind in kinds for gap in gaps)
@@ -97,9 +100,14 @@ class Series:
         return self.verdicts[VALID] + self.verdicts[INVALID]
 
     @property
+    def accepted_flaws(self) -> int:
+        """The number of runs that failed only because of accepted flaws of Kafka."""
+        return self.set_aside[GapKind.ACCEPTED_FLAW]
+
+    @property
     def without_fault(self) -> int:
         """The number of runs that are set aside because no fault was injected."""
-        others = (GapKind.ACCEPTED, GapKind.IDLE_RULE, GapKind.IDLE_WORKLOAD)
+        others = (GapKind.ACCEPTED, GapKind.ACCEPTED_FLAW, GapKind.IDLE_RULE, GapKind.IDLE_WORKLOAD)
         return self.set_aside.total() - sum(self.set_aside[kind] for kind in others)
 
     @property
@@ -107,16 +115,18 @@ class Series:
         """Why the runs do not support VALID: the first run that is UNKNOWN, and that too many are set aside."""
         gaps = [] if self._first_unknown is None else [self._first_unknown]
         if self.has_too_many_set_aside:
-            ((kind, _),) = self.set_aside.most_common(1)
-            share = f"{self.set_aside.total()} of {count(self.runs, 'run')} tested nothing"
+            kind = next(kind for kind, _ in self.set_aside.most_common() if kind != GapKind.ACCEPTED_FLAW)
+            share = f"{self.set_aside.total() - self.accepted_flaws} of {count(self.runs, 'run')} tested nothing"
             limit = f"at most {self.share:.0%} may be set aside"
             gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
+        if self.accepted_flaws and not self.tested:
+            gaps.append(Gap(GapKind.NOT_CHECKED, "no run passed without an accepted flaw; try more seeds"))
         return gaps
 
     @property
     def has_too_many_set_aside(self) -> bool:
         """Whether the runs that are set aside exceed their share."""
-        return self.set_aside.total() > self._most_set_aside()
+        return self.set_aside.total() - self.accepted_flaws > self._most_set_aside()
 
     def _most_set_aside(self) -> float:
         """Return the share of the runs plus the binomial margin, but never all runs."""
@@ -150,4 +160,5 @@ class Series:
         )
         conclusion.evidence.leave_out("runs whose operations tested nothing", self.set_aside[GapKind.IDLE_WORKLOAD])
         conclusion.evidence.leave_out("runs with an accepted bug of a client", accepted)
+        conclusion.evidence.leave_out("runs with an accepted flaw of Kafka", self.accepted_flaws)
         return conclusion

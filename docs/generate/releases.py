@@ -53,15 +53,40 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 - `run` tests as released by itself if it has a hand-written or example schedule, no `--bug`, and one of the releases
   above from an option or a cluster file. A failure that needs a flaw which only the model shows is then UNKNOWN.
 
+### A campaign as released
+
+The first line counts the runs that *harmed clients*, which means that they broke a
+[guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that only *triggered a known flaw*,
+which broke a mechanism. Every broken rule follows with a seed and its flaws, the worst first. The counts are no rates
+in production. `--json` has them under `broken`.
+
+Both kinds of run are INVALID. To use the campaign as a gate, accept the flaws that you cannot avoid:
+
+```sh
+fencepost campaign --as-released --kafka-version 4.4 --accept known
+fencepost campaign --as-released --kafka-version 4.4 --accept ISR-EQUAL-EPOCH,COMPACTED-EPOCH-START
+```
+
+An accepted run is set aside and stored, and the summary still shows its harm. Any number of runs can be accepted, but
+at least one must pass. A run is accepted only if all of this holds:
+
+- Each rule that it broke was traced to accepted flaws, in this very run.
+- None of these rules breaks without those flaws, or with three other seeds of the repaired model.
+- If it has a `--bug` or a plugin's change, or other flaws and several violations of a rule, then the accepted flaws
+  alone break the same rules on the same partitions and groups.
+
+So a run in which a flaw merely could be the cause still fails, and each failing run costs at least six more.
+
 ### How a flaw is named
 
-Only flaws whose code acted in the run are considered. If one is known to break the rule and does so alone, and the
-repaired model does not, it is named. Otherwise the run is shrunk for up to 100 runs, and then flaws are left out for as
-long as the rule still breaks. If none or more than three remain, no flaw explains the failure. Up to three rules of a
-run are traced, so a campaign can count one run in several rows.
+The worst broken rule is traced first. Only flaws whose code acted in the run are considered. If one is known to break
+the rule and does so alone, and the repaired model does not, it is named. Otherwise the run is shrunk for up to 100
+runs, and then flaws are left out for as long as the rule still breaks. If none or more than three remain, no flaw
+explains the failure. A run is shrunk for at most three rules; any further one is listed as "not traced".
 
-Many rules watch the servers' own state, so a failure shows that a flaw was triggered, and not always that clients were
-harmed. Its count in a campaign is no rate in production."""
+Without `--accept`, `--bug` or a plugin's change, a campaign reuses what it has found: if a flaw broke the rule in an
+earlier run and has acted in this one, it is named without repeating the run. That can name the wrong one of two flaws,
+or a flaw for a failure that has another cause. `fencepost run` with the seed traces it again."""
 
 
 def render() -> str:

@@ -39,7 +39,7 @@ class StorePolicy(NamedTuple):
 
     def stores(self, outcome: SeedOutcome) -> bool:
         """Whether the run with this outcome is stored."""
-        return self.keeps_all or (outcome.verdict != "valid" and not self.sets_aside(outcome))
+        return self.keeps_all or outcome.is_accepted or (outcome.verdict != "valid" and not self.sets_aside(outcome))
 
 
 class Case(NamedTuple):

@@ -102,9 +102,14 @@ class SeedOutcome:
         return self.result is not None or self.branch is not None
 
     @property
+    def is_accepted(self) -> bool:
+        """Whether the run has failed only because of flaws that `--accept` names. It keeps its violations."""
+        return any(gap.kind == GapKind.ACCEPTED_FLAW for gap in self.gaps)
+
+    @property
     def first_rule(self) -> str | None:
         """The broken rule that is the likeliest root cause, if any: the first one in the order of `lowest_first`."""
-        return lowest_first(self.violations)[0].rule if self.violations else None
+        return lowest_first(self.violations)[0].rule if self.violations and not self.is_accepted else None
 
     @property
     def causes(self) -> dict[tuple[str, ...], ReportedViolation]:

@@ -22,8 +22,10 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
+from fencepost.harness.search.broken_rules import Attribution, Breach, BrokenRules
 from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
@@ -112,6 +114,7 @@ class CampaignConfig:
     time_limit_s: no seed starts after this much wall-clock time.
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
     most_failures: the campaign ends at so many failing seeds; None for no limit.
+    accepted: as released, the ids of the flaws that do not fail the campaign.
     """
 
     subject: SystemUnderTest
@@ -128,11 +131,17 @@ class CampaignConfig:
     time_limit_s: float | None = None
     is_remote: bool = False
     most_failures: int | None = None
+    accepted: tuple[str, ...] = ()
 
     @property
     def is_simulation(self) -> bool:
         """Whether the campaign tests the model with its own clients."""
         return self.subject.about.spec is not None
+
+    @property
+    def is_as_released(self) -> bool:
+        """Whether the model has the flaws of its release."""
+        return self.is_simulation and self.spec.flaws is not None
 
     @property
     def spec(self) -> RunSpec:
@@ -183,6 +192,7 @@ class Campaign:
     failing: rule -> the number of seeds that broke it first.
     reasons: the same for the kind of their first gap.
     runs_by_cause, first_by_cause: for each key of `SeedOutcome.causes`, the number of its seeds, and the first.
+    broken: every broken rule, with the number of its seeds and the first.
     series: the claims and verdicts of all seeds.
     losses_by_design: reason -> their number.
     coverage, downtime, branches, refusals: sums over all seeds. `refusals` are those of fencing checks.
@@ -220,6 +230,7 @@ class Campaign:
         self.failing = Counter[str]()
         self.runs_by_cause = Counter[tuple[str, ...]]()
         self.first_by_cause: dict[tuple[str, ...], SeedOutcome] = {}
+        self.broken = BrokenRules()
         self.reasons = Counter[ReasonKind]()
         self.losses_by_design = Counter[str]()
         self.branches = BranchCounts()
@@ -253,6 +264,7 @@ class Campaign:
         self.losses_by_design.update(loss["reason"] for loss in outcome.excused)
         if rule is not None:
             self.failing[rule] += 1
+        self.broken.add(outcome)
         for cause in outcome.causes:
             self.runs_by_cause[cause] += 1
             self.first_by_cause.setdefault(cause, outcome)
@@ -260,7 +272,7 @@ class Campaign:
             self.reasons[reason] += 1
         if outcome.unstored is not None:
             self._unstored[outcome.unstored] += 1
-        kind = outcome.verdict, rule, reason, self.is_found(outcome), () in outcome.causes
+        kind = outcome.verdict, rule, reason, self.is_found(outcome), () in outcome.causes, self.priority_of(outcome)
         self._kinds[kind] += 1
         if self._kinds[kind] <= KEPT:
             self.outcomes[outcome.seed] = outcome
@@ -354,21 +366,45 @@ class Campaign:
         return [*(f"{why} ({count(runs, 'run')})" for why, runs in self._unstored.items()), *self.unwritten]
 
     def failures_by_rule(self) -> dict[str, list[SeedOutcome]]:
-        """Group the kept failures by the rule that each broke first. Seeds that broke a sought rule come first."""
+        """Group the kept failures by the rule that each broke first, in the order of `priority_of`."""
         groups: dict[str, list[SeedOutcome]] = {}
-        for outcome in sorted(self.outcomes.values(), key=lambda outcome: not self.sought_rules(outcome)):
+        for outcome in sorted(self.outcomes.values(), key=self.priority_of):
             if (rule := outcome.first_rule) is not None:
                 groups.setdefault(rule, []).append(outcome)
         return groups
 
+    def priority_of(self, outcome: SeedOutcome) -> tuple[bool, bool]:
+        """Return a key that sorts seeds with a sought rule first, and then those that broke a guarantee."""
+        return not self.sought_rules(outcome), not any(map(is_guarantee, outcome.violations))
+
     def failures_to_tell(self) -> dict[str, SeedOutcome]:
-        """Return by rule the first failure that no known flaw of the release explains, or else the first of all."""
-        unexplained: dict[str, SeedOutcome] = {}
-        for outcome in self.outcomes.values():
-            if violation := outcome.causes.get(()):
-                unexplained.setdefault(violation.rule, outcome)
-        cause, first = next(iter(self.first_by_cause.items()))
-        return unexplained or {first.causes[cause].rule: first}
+        """As released, return by rule the runs to explain: those that no known flaw explains, or else the worst."""
+        failed = [breach for breach in self.broken.worst_first() if not breach.outcome.is_accepted]
+        told = [breach for breach in failed if breach.violation.flaws is not None and not breach.flaw_ids]
+        unaccepted = [breach for breach in failed if not set(breach.flaw_ids) <= set(self.config.accepted)]
+        by_seed: dict[int, Breach] = {}
+        for breach in told or unaccepted[:1] or failed[:1]:
+            by_seed.setdefault(breach.outcome.seed, breach)
+        return {breach.violation.rule: breach.outcome for breach in by_seed.values()}
+
+    def knows_earlier_flaws(self, number: int) -> bool:
+        """Whether enough cases are counted for `earlier_flaws` of this one."""
+        return not self._reuses_flaws or self.next_number >= self._reused_below(number)
+
+    def earlier_flaws(self, number: int) -> tuple[Attribution, ...] | None:
+        """Return the attributions that a case may reuse, or None if a verdict depends on its own.
+
+        The last few cases before it are left out, so that they can run beside it, and the result does not depend on the
+        number of workers.
+        """
+        return self.broken.attributions_before(self._reused_below(number)) if self._reuses_flaws else None
+
+    @property
+    def _reuses_flaws(self) -> bool:
+        return self.config.is_as_released and not self.config.accepted
+
+    def _reused_below(self, number: int) -> int:
+        return number - max(2, (number - self.config.first) // 4)
 
     def sought_rules(self, outcome: SeedOutcome) -> list[str]:
         """Return the sought rules that a seed broke."""

@@ -80,6 +80,7 @@ def _open_journal(campaign: Campaign, resume: bool) -> list[Path]:
         return []
     # Without seeds, the options that end a campaign early do not change any outcome.
     key = options(config) if config.seeds else {"subject": config.subject.identity(), "keep": config.keep}
+    key |= {"accepted": list(config.accepted)} if config.accepted else {}
     campaign.journal = Journal(config.store, f"campaign-{config.name}", key)
     if resume:
         return campaign.journal.earlier()

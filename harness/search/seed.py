@@ -12,6 +12,7 @@ A run then stops at that violation, and no time is spent on HTML reports or on t
 
 import os
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.harness.results.report.writing import report_failure
@@ -25,25 +26,36 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.explorer import Explored, Explorer, worths
 from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.branching.trace import Tracer
+from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
-from fencepost.harness.search.shrinking.attribution import name_flaws
+from fencepost.harness.search.shrinking.acceptance import acceptance_of
+from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
 from fencepost.histories.errors import StoreError
 
 
-def simulate_seed(config: CampaignConfig, seed: int, guidance: Guidance, branches: int = 0) -> SeedOutcome:
-    """Simulate and check one seed. If its own run passes but one of its branches fails, the seed fails."""
+def simulate_seed(
+    config: CampaignConfig,
+    seed: int,
+    guidance: Guidance,
+    branches: int = 0,
+    earlier_flaws: Sequence[Attribution] | None = None,
+) -> SeedOutcome:
+    """Simulate and check one seed. If its own run passes but one of its branches fails, the seed fails.
+
+    earlier_flaws: as released, the attributions that it may reuse.
+    """
     started_s = cpu_seconds()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
         tracer = Tracer(run.execution) if branches else None
         result = run.result(repeats=(seed - config.first) % SEEDS_PER_REPETITION == 0)
-        name_flaws(result)
+        name_flaws(result, hints=Hints(run.execution.acts, earlier_flaws))
         outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
-        if tracer is not None and (result or config.sets_aside(outcome)):
+        if tracer is not None and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
             trace = tracer.finish()
             outcome.states = tuple(sorted(worths(trace).keys() - guidance.common))
             if guidance.is_worth_branches(frozenset(worths(trace))):
@@ -68,6 +80,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.figures = result.figures
+    _accept(config, result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
@@ -82,6 +95,12 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     return outcome
 
 
+def _accept(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> None:
+    """Set the outcome aside if accepted flaws explain the run's failure. The stored run stays INVALID."""
+    if (gap := acceptance_of(result, config.accepted)) is not None:
+        outcome.verdict, outcome.gaps = "unknown", [gap]
+
+
 def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explored) -> None:
     """Add the result of a seed's branches to its outcome. Only a failed branch changes its verdict and claims."""
     outcome.branches, outcome.states = explored.counts, tuple(sorted(explored.states))
@@ -89,6 +108,7 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
     if (failure := explored.failure) is not None:
         outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
         name_flaws(failure)
+        _accept(config, failure, outcome)
         outcome.violations = violations_in(report(failure, config.not_modelled))
         outcome.branch = failure
     elif explored.gap is not None:

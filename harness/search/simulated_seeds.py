@@ -4,12 +4,13 @@ A seed may try *branches*: copies of its run that go on with further faults, in 
 learns which states are common. It uses only much lower seeds for that, and a seed waits until those are counted.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from fencepost.harness.runtime.pool import NotYet, set_deadline
 from fencepost.harness.search.branching.rarity import Guidance, Rarity
+from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
@@ -59,7 +60,10 @@ class SimulatedSeeds(SystemUnderTest):
             for seed in range(config.first, config.first + config.seeds):
                 while self.branches and rarity.awaited(seed) >= campaign.next_number:
                     yield NotYet()
-                yield Case(None, SeedRun(config, seed, rarity.guidance(seed), self.branches))
+                while not campaign.knows_earlier_flaws(seed):
+                    yield NotYet()
+                run = SeedRun(config, seed, rarity.guidance(seed), self.branches, campaign.earlier_flaws(seed))
+                yield Case(None, run)
 
         yield Round(None, cases(), config.seeds, on_counted=lambda outcome: rarity.add(outcome.states))
 
@@ -78,13 +82,15 @@ class SeedRun:
     seed: int
     guidance: Guidance
     branches: int
+    earlier_flaws: Sequence[Attribution] | None = None
 
     def __call__(self, _: StorePolicy) -> SeedOutcome:
         # Imported here, so that the parent process can start its workers sooner.
         from fencepost.harness.search.seed import simulate_seed
 
         set_deadline(deadline_s(self.config, 1 + self.branches))
-        return for_parent(self.config, simulate_seed(self.config, self.seed, self.guidance, self.branches))
+        outcome = simulate_seed(self.config, self.seed, self.guidance, self.branches, self.earlier_flaws)
+        return for_parent(self.config, outcome)
 
 
 def deadline_s(config: CampaignConfig, runs: int = 1) -> float:

@@ -81,6 +81,7 @@ def options(config: CampaignConfig) -> dict[str, Any]:
         "sought": list(config.sought),
         **config.subject.options(),
         "keep": config.keep,
+        **({"accepted": list(config.accepted)} if config.accepted else {}),
         "draw_from": about.draw_from or ALL,
         **({"spec": identity} if config.is_simulation else of_subject),
     }

@@ -60,8 +60,8 @@ class Flaw(NamedTuple):
         return f"workaround: {self.bug.workaround}" if self.bug.workaround else "no known fix or workaround"
 
     def words(self) -> str:
-        """Return its harm, its evidence and its remedy."""
-        return f"{self.bug.harm_words}. Evidence: {self.evidence}; {self.remedy}"
+        """Return what goes wrong, its evidence and its remedy. It leaves out the harm, which a run need not show."""
+        return f"{self.bug.summary}. Evidence: {self.evidence}; {self.remedy}"
 
     def to_data(self) -> FlawData:
         """Return it as `--json` prints it."""

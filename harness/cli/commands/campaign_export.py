@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.broken_rules_output import broken_data
 from fencepost.harness.cli.commands.campaign_output import _MOST_VALID_CASES, coverable, replay_of
 from fencepost.harness.cli.commands.flaw_output import flaw_rows
 from fencepost.harness.cli.options import (
@@ -41,6 +42,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     of_model = {
         "shrunk": {rule: minimal.to_data() for rule, minimal in shrunk.items()},
         "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
+        "broken": broken_data(campaign, partial(replay_of, campaign)),
         "away": campaign.downtime.to_data(),
         "never": never_reached(campaign.coverage.to_data(), *coverable(campaign)) | untested(campaign)._asdict(),
         "judged": cluster_under_test(config.spec).to_data(),
@@ -60,7 +62,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
     """Return the JSON fields that every campaign has."""
     outcomes = campaign.all_outcomes
     # Both are functions. The outcomes are read from a file, which is not worth searching if no seed has failed.
-    failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
+    failures = outcomes if campaign.count("invalid") or campaign.series.accepted_flaws else tuple[SeedOutcome, ...]
 
     def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:
         where = {"seed": outcome.seed, "run_directory": outcome.run_directory, "replay": replay_of(campaign, outcome)}

@@ -17,7 +17,11 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
-from fencepost.harness.cli.commands.flaw_output import add_flaw_rows
+from fencepost.harness.cli.commands.broken_rules_output import (
+    add_breaches_as_released,
+    add_broken_guarantees,
+    harm_words,
+)
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
     typed_command,
@@ -187,11 +191,11 @@ def add_verdict(
         f": {headline(campaign, smallest)}",
         hang=9,
     )
-    output.add_guarantees(screen, verdict, conclusion.claims)
-    if campaign.runs_by_cause:
+    if campaign.config.is_as_released:
         _add_failures_as_released(screen, campaign, smallest)
     else:
         _add_failures(screen, campaign, smallest)
+    output.add_guarantees(screen, verdict, conclusion.claims)
     _add_unknown(screen, campaign)
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
     screen.listed("plugin", [gap.message for gap in of_failures if gap.kind == GapKind.NOT_DETERMINISTIC][:1])
@@ -256,7 +260,7 @@ class BrokenRule(NamedTuple):
 
 
 def broken_rules(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[BrokenRule]:
-    """Group the failing seeds by the rule that each broke first."""
+    """Group the failing seeds by the rule that each broke first. Groups in which a guarantee broke come first."""
 
     def rule_of(outcome: SeedOutcome) -> str:
         # With --bug, the rule that catches the bug is shrunk and explained, even if another rule broke before it.
@@ -266,8 +270,8 @@ def broken_rules(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> 
     if campaign.config.sought and smallest:
         seeds = Counter(map(rule_of, campaign.all_outcomes(with_claims=False)))
     groups: dict[str, list[SeedOutcome]] = {}
-    for outcome in sorted(campaign.outcomes.values(), key=lambda outcome: not campaign.sought_rules(outcome)):
-        if outcome.violations:
+    for outcome in sorted(campaign.outcomes.values(), key=campaign.priority_of):
+        if outcome.first_rule is not None:
             groups.setdefault(rule_of(outcome), []).append(outcome)
     return [
         BrokenRule(rule, seeds[rule], outcomes, smallest.get(rule) or failure_of(campaign, outcomes[0]))
@@ -277,7 +281,10 @@ def broken_rules(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> 
 
 def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
     """Explain the first rule's failure in full. The other rules get their message and command, unless --verbose."""
-    for position, (rule, total, outcomes, failure) in enumerate(broken_rules(campaign, smallest)):
+    groups = broken_rules(campaign, smallest)
+    if groups and campaign.config.is_simulation:
+        add_broken_guarantees(screen, campaign, groups[0].failure.violation.rule)
+    for position, (rule, total, outcomes, failure) in enumerate(groups):
         first = outcomes[0]
         seeds = _seeds_words(campaign, outcomes, total)
         if position and not screen.verbose:
@@ -298,11 +305,14 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, Fai
 
 
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
-    """Explain the failures that no known flaw of Kafka causes, or else the first. Then list each flaw."""
+    """List every broken rule. Then explain the failures that no known flaw of Kafka causes, or else the worst."""
+    add_breaches_as_released(screen, campaign, partial(replay_of, campaign))
     for rule, outcome in campaign.failures_to_tell().items():
         violation = next(violation for violation in outcome.violations if violation.rule == rule)
+        screen.heading(f"What happened in {outcome.name}", style="bold")
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
-    add_flaw_rows(screen, campaign, partial(replay_of, campaign))
+    if campaign.series.accepted_flaws and campaign.verdict == "valid":
+        screen.heading(f"The {count(campaign.count('valid'), 'run')} without a violation", style="bold")
 
 
 def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int) -> str:
@@ -354,13 +364,14 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
     """Return the verdict on all runs as one sentence."""
     runs, bugs = campaign.done, joined(campaign.config.subject.about.bugs)
     failed, unknown = campaign.count("invalid"), campaign.count("unknown")
+    caught = f"{bugs} was caught" if campaign.found() else f"{bugs} was not caught"
+    ending = f": {caught}." if campaign.config.sought else "."
+    if campaign.config.is_as_released and (failed or campaign.series.accepted_flaws):
+        gaps = campaign.conclusion().gaps if campaign.verdict == "unknown" else ()
+        return harm_words(campaign) + (f"; {gaps[0].message}." if gaps else ending)
     if failed:
-        as_released = campaign.failures_to_tell() if campaign.runs_by_cause else {}
-        broken = joined(dict.fromkeys([*as_released, *(group.rule for group in broken_rules(campaign, smallest))]))
-        caught = f"{bugs} was caught" if campaign.found() else f"{bugs} was not caught"
-        return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (
-            f": {caught}." if campaign.config.sought else "."
-        )
+        broken = joined(group.rule for group in broken_rules(campaign, smallest))
+        return f"{failed} of {count(runs, 'run')} broke a rule ({broken}){ending}"
     if unknown > campaign.series.set_aside.total():
         return f"{unknown} of {count(runs, 'run')} could not be checked; no other broke a rule."
     if campaign.interrupted:
@@ -382,6 +393,8 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     """If no run has failed, add the next step and its command."""
     config = campaign.config
     if campaign.verdict != "valid" and any(outcome.verdict != "valid" for outcome in campaign.outcomes.values()):
+        return
+    if config.accepted:
         return
     if not config.seeds or (config.plugins and not config.spec.bugs):
         return

@@ -4,7 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.checkers.core.plugin_claims import plugin_lines
+from fencepost.checkers.core.rule import GUARANTEE
 from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands.broken_rules_output import cause_words
 from fencepost.harness.results.analysis.outages.measurement import CONTROLLER
 from fencepost.harness.results.report.campaign.files import write_campaign_page
 from fencepost.harness.results.report.campaign.summary import (
@@ -16,7 +18,9 @@ from fencepost.harness.results.report.campaign.summary import (
 )
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal.failure import FailureSummary
+from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.search.broken_rules import Breach
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.summary import store_campaign
@@ -44,7 +48,7 @@ def store_page(
         headline=campaign_output.headline(campaign, smallest),
         setup=list(setup),
         notes=[*notes, *_notes(campaign)],
-        failures=_by_flaw(campaign, smallest) if campaign.runs_by_cause else _by_rule(campaign, smallest),
+        failures=(_as_released if campaign.config.is_as_released else _by_rule)(campaign, smallest),
         unknown=[line for line, _ in campaign_output.unknown_reasons(campaign)],
         faults=campaign.coverage.fault_roles,
         failovers=campaign.downtime.to_data().get(CONTROLLER, {}).get("by_fault", {}),
@@ -92,26 +96,32 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
 
 
 def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
-    return [
-        _group(campaign, broken.rule, broken.total, broken.outcomes, broken.failure)
-        for broken in campaign_output.broken_rules(campaign, smallest)
-    ]
+    """Group the failures by their likeliest cause. A guarantee that broke as a consequence gets a group of its own."""
+    causes = campaign_output.broken_rules(campaign, smallest)
+    groups = [_group(campaign, one.rule, one.total, one.outcomes, one.failure) for one in causes]
+    if campaign.config.is_simulation:
+        groups += [
+            _of_breach(campaign, breach, breach.violation.rule)
+            for breach in campaign.broken.worst_first()
+            if breach.kind is GUARANTEE and breach.violation.rule not in [one.rule for one in causes]
+        ]
+    return sorted(groups, key=lambda one: one.violation is not None and not is_guarantee(one.violation))
 
 
-def _by_flaw(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
-    """For a campaign as released, group the failures by the known flaws behind them. Unexplained ones come first."""
+def _as_released(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
+    """Return a group for each broken rule and its flaws, the worst first."""
     groups, shrunk_from = [], campaign.failures_to_tell()
-    for flaws, total in sorted(campaign.runs_by_cause.most_common(), key=lambda entry: bool(entry[0])):
-        first = campaign.first_by_cause[flaws]
-        violation = first.causes[flaws]
-        failure = campaign_output.failure_of(campaign, first)._replace(violation=violation)
-        if shrunk_from.get(violation.rule) is first:
-            failure = smallest.get(violation.rule, failure)
-        outcomes = [outcome for outcome in campaign.outcomes.values() if flaws in outcome.causes] or [first]
-        groups.append(
-            _group(campaign, f"{joined(flaws) or 'No known flaw'} ({violation.rule})", total, outcomes, failure)
-        )
+    for breach in campaign.broken.worst_first():
+        rule = breach.violation.rule
+        shrunk = smallest.get(rule) if shrunk_from.get(rule) is breach.outcome else None
+        groups.append(_of_breach(campaign, breach, f"{rule} ({breach.kind}; {cause_words(breach)})", shrunk))
     return groups
+
+
+def _of_breach(campaign: Campaign, breach: Breach, title: str, shrunk: FailureSummary | None = None) -> FailureGroup:
+    failure = shrunk or campaign_output.failure_of(campaign, breach.outcome)._replace(violation=breach.violation)
+    outcomes = [campaign.outcomes[seed] for seed in breach.seeds if seed in campaign.outcomes]
+    return _group(campaign, title, breach.runs, outcomes or [breach.outcome], failure)
 
 
 def _group(

@@ -27,7 +27,7 @@ from fencepost.harness.cli.options import (
     pools,
     remark,
 )
-from fencepost.harness.cli.values import FLAG, PATH
+from fencepost.harness.cli.values import FLAG, PATH, Text
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 from fencepost.histories.modes import Mode
 
@@ -44,6 +44,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
     branches: int | None = None
     guide: str | None = None
     sweep: bool = False
+    accept: tuple[str, ...] = ()
 
 
 @click.command(
@@ -55,6 +56,12 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
 @Option("--sweep", FLAG, "Try every single fault at every step of each failover, instead of random seeds.")
+@Option(
+    "--accept",
+    Text("ID"),
+    "With --as-released, do not count the runs that fail only because of this flaw. `known` accepts all.",
+    multiple=True,
+)
 @shared.BRANCHES.here(unset="0")
 @declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
@@ -66,6 +73,7 @@ def campaign(options: CampaignOptions) -> int:
     fencepost campaign --runs 15
     fencepost campaign --bug KAFKA-1211 --until-failure
     fencepost campaign --sweep --mode zk
+    fencepost campaign --as-released --kafka-version 4.4 --accept known
     """
     from fencepost.harness.cli.commands import campaign_export, campaign_output, campaign_page, shrink_output
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
@@ -74,6 +82,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.signals import interruptible
     from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.search.shrinking.acceptance import accepted_flaws
     from fencepost.model.bugs.catalogue import all_entries
 
     run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
@@ -86,6 +95,7 @@ def campaign(options: CampaignOptions) -> int:
         # The user's settings that are not simulated, and those of them that could change the verdict.
         not_modelled=tuple(run_options.not_modelled),
         may_decide=run_options.may_decide,
+        accepted=accepted_flaws(options.accept, run_options.spec),
     )
     # A description of the simulated cluster, for the notes of the JUnit report.
     cluster = cluster_under_test(run_options.spec)

@@ -4,11 +4,8 @@ from collections.abc import Callable, Sequence
 from itertools import groupby
 from typing import Any
 
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.output import print_json
-from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.modes import Mode
@@ -55,14 +52,3 @@ def flaw_rows(campaign: Campaign, replay_of: Callable[[SeedOutcome], str]) -> li
         }
         for cause in causes
     ]
-
-
-def add_flaw_rows(screen: Screen, campaign: Campaign, replay_of: Callable[[SeedOutcome], str]) -> None:
-    """Add the rows of `flaw_rows`, however little room there is."""
-    for row in flaw_rows(campaign, replay_of):
-        flaws = row["flaws"]
-        name = joined(flaw["id"] for flaw in flaws) or "No known flaw"
-        heading = screen.heading((f"  {name}", "bold"), f" in {count(row['runs'], 'run')} ({row['rule']})", hang=4)
-        for flaw in flaws:
-            screen.heading(f"    {flaw['summary']}", hang=4)
-        screen.command("replay", row["replay"], Rank.NEXT_STEP if flaws else Rank.ALWAYS, below=heading)

@@ -14,7 +14,7 @@ from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Row, Screen
 from fencepost.harness.results.violations.explanation import StateDifference, Step
-from fencepost.harness.results.violations.order import rules
+from fencepost.harness.results.violations.order import rules, worst_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
@@ -32,8 +32,9 @@ _OUTCOMES = {
 
 
 def rules_words(violations: Sequence[ReportedViolation]) -> str:
-    """Name the broken rules for a headline: the explained one, "then" those that followed from it."""
-    first, *others = rules(violations)
+    """Name the broken rules for a headline: the explained one, "then" the others with the worst first."""
+    first = violations[0].rule
+    others = [rule for rule in rules(worst_first(violations)) if rule != first]
     if len(others) > _MOST_OTHERS + 1:
         others[_MOST_OTHERS:] = [f"{len(others) - _MOST_OTHERS} more rules"]
     return f"{first}, then {joined(others)}" if others else first

@@ -1,9 +1,12 @@
-"""Orders a run's violations so that the likely cause comes before its consequences."""
+"""Orders a run's violations so that the likely cause comes first, or the worst harm."""
 
 from collections.abc import Iterable
 from itertools import takewhile
 
+from fencepost.checkers.core.rule import GUARANTEE
 from fencepost.checkers.suite.layers import is_deadline, layer_of
+from fencepost.checkers.suite.registry import kind_of
+from fencepost.checkers.suite.severity import severity_rank
 from fencepost.harness.results.violations.reported import ReportedViolation
 
 
@@ -19,6 +22,16 @@ def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolat
         if not is_deadline(violation.rule) and any(share_scope(deadline, violation) for deadline in deadlines):
             return [violation, *ordered[:position], *ordered[position + 1 :]]
     return ordered
+
+
+def is_guarantee(violation: ReportedViolation) -> bool:
+    """Return whether the broken rule is a guarantee, and not a mechanism."""
+    return kind_of(violation.rule, violation.checker) is GUARANTEE
+
+
+def worst_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
+    """Order violations by their harm: broken guarantees first, beginning with lost data. Equal ones by their layer."""
+    return sorted(lowest_first(violations), key=lambda violation: severity_rank(violation.rule, violation.checker))
 
 
 def explained_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:

@@ -139,13 +139,13 @@ def shrink_failures(
     """Shrink a campaign's first failure of each rule, and return the results by rule.
 
     If the campaign broke a rule that must catch an enabled bug (a sought rule), only that failure is shrunk.
-    With `--as-released`, only the failures that no known flaw explains are shrunk; if flaws explain all, only the first
+    With `--as-released`, only the failures that no known flaw explains are shrunk; if flaws explain all, only the worst
     failure is.
     budget_seconds: the wall-clock limit for each. Ctrl-C moves on to the next failure, and omits the current one if its
         shrinking has not started. A failure that cannot be shrunk is omitted and noted in the campaign's `unstored`.
     """
     firsts = {rule: outcomes[0] for rule, outcomes in campaign.failures_by_rule().items()}
-    if campaign.runs_by_cause:
+    if campaign.config.is_as_released:
         firsts = campaign.failures_to_tell()
     hunted = campaign.found() if campaign.config.sought else []
     if hunted:

@@ -6,6 +6,7 @@ That run gives the verdict, and is stored.
 """
 
 import gc
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 
@@ -17,11 +18,12 @@ from fencepost.harness.results.runs.run import SpecRun, drive
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.pool import set_deadline
+from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
-from fencepost.harness.search.shrinking.attribution import name_flaws
+from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
 from fencepost.harness.simulation.early_heal import healed_at
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -57,6 +59,7 @@ class CaseRun:
     beginning: Beginning
     fault: Fault | None
     heal_us: int | None = None
+    earlier_flaws: Sequence[Attribution] | None = None
 
     def __call__(self, policy: StorePolicy) -> SeedOutcome:
         set_deadline(deadline_s(self.config))
@@ -85,7 +88,7 @@ class CaseRun:
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = SpecRun(spec, self.config.sought if self.config.search_only else None, is_search=True)
         result = run.result(repeats=self.fault is None)
-        name_flaws(result)
+        name_flaws(result, hints=Hints(run.execution.acts, self.earlier_flaws))
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):
             outcome.verdict = UNKNOWN

@@ -9,6 +9,7 @@ from typing import Any
 
 from fencepost.harness.results.report.campaign.summary import run_name
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState, FailoverGrid, StepRow, SweepGrid
+from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.cases import Case, Round, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
@@ -58,7 +59,14 @@ class FailoverSweep(SystemUnderTest):
         return {"guided": False, "sweep": True}
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
-        yield Round("sweep", self.runnable(campaign.config), len(self.cases), on_counted=_forget_claims)
+        def cases() -> Iterator[Case | NotYet]:
+            for number, case in enumerate(self.runnable(campaign.config), campaign.next_number):
+                while not campaign.knows_earlier_flaws(number):
+                    yield NotYet()
+                assert isinstance(case.perform, CaseRun)
+                yield Case(case.name, replace(case.perform, earlier_flaws=campaign.earlier_flaws(number)))
+
+        yield Round("sweep", cases(), len(self.cases), on_counted=_forget_claims)
 
     def runnable(self, config: CampaignConfig) -> Iterator[Case]:
         """Yield the cases for the workers. Each has only its own failover, and not the whole plan."""
@@ -82,6 +90,8 @@ class FailoverSweep(SystemUnderTest):
         def state(name: str) -> CaseState:
             if (outcome := campaign.named.get(name)) is None:
                 return CaseState.NOT_RUN
+            if outcome.is_accepted:
+                return CaseState.INVALID
             return CaseState.NOT_FIRED if campaign.config.sets_aside(outcome) else CaseState(outcome.verdict)
 
         def rows(failover: TracedFailover) -> Sequence[StepRow]:

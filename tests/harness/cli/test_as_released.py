@@ -142,20 +142,6 @@ def test_flaws_that_fail_only_together_are_both_named(monkeypatch: pytest.Monkey
     assert result.flaws_by_rule["CommitBoundedTime"] == (bug.bug_id, "GONE-BEFORE-JOINING")
 
 
-def test_a_campaign_has_a_row_for_each_flaw(fencepost: Command) -> None:
-    arguments = ("--kafka-version", "4.4", "--schedule", "changed-minimum", "--runs", "2", "--no-shrink")
-    code, out, _ = fencepost("campaign", "--as-released", *arguments)
-    assert code == 1
-    for words in (
-        "ELR-CLEARED in 2 runs",
-        "stays offline",
-        "real servers (4.1.0, 4.4.0)",
-        "workaround:",
-        "as released",
-    ):
-        assert words in " ".join(out.split())
-
-
 def test_a_soak_counts_the_models_apart(fencepost: Command) -> None:
     command = ("soak", "--runs", "1", "--duration", "2s", "--kafka-version", "4.4")
     assert "repaired" in fencepost(*command)[1]

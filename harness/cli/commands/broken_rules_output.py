@@ -1,0 +1,88 @@
+"""The rules that a campaign's runs have broken, guarantees first: for the terminal, the page and JSON."""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.checkers.core.rule import GUARANTEE
+from fencepost.harness.results.analysis.sentences import plain_message
+from fencepost.harness.results.terminal.layout import Rank
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.search.broken_rules import Breach
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign
+from fencepost.histories.text.plurals import count
+
+ReplayOf = Callable[[SeedOutcome], str]
+
+
+def harm_words(campaign: Campaign) -> str:
+    """Return the headline of a campaign as released: how many runs harmed clients, and how many only met a flaw."""
+    broken, failed = campaign.broken, campaign.count("invalid")
+    words = f"{broken.harmed} of {count(campaign.done, 'run')} harmed clients"
+    words += f", {broken.triggered} only triggered a known flaw"
+    if broken.unexplained:
+        words += f", {broken.unexplained} broke a mechanism without one"
+    if campaign.config.accepted:
+        words += f"; {failed} not accepted" if failed else "; all accepted"
+    return words
+
+
+def cause_words(breach: Breach) -> str:
+    """Return the flaws behind a broken rule as released, and whether `--accept` covers its runs."""
+    if breach.violation.flaws is None:
+        return "not traced"
+    return (joined(breach.flaw_ids) or "no known flaw") + (", accepted" if breach.outcome.is_accepted else "")
+
+
+def _runs_words(breach: Breach) -> str:
+    first = breach.outcome.name
+    return f"in {first}" if breach.runs == 1 else f"in {count(breach.runs, 'run')}, such as {first}"
+
+
+def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: ReplayOf) -> None:
+    """Add every broken rule with a seed and its flaws, however little room there is. A guarantee has its message."""
+    breaches = campaign.broken.worst_first()
+    guarantees = [breach for breach in breaches if breach.kind is GUARANTEE]
+    for title, group in (("Broken guarantees", guarantees), ("Broken mechanisms", breaches[len(guarantees) :])):
+        if group:
+            screen.heading(title, style="bold")
+        for breach in group:
+            rule = (f"  {breach.violation.rule}", "bold")
+            row = screen.heading(rule, f" {_runs_words(breach)} ({cause_words(breach)})", hang=4)
+            # One run often breaks several guarantees. Its worst says what happened.
+            is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
+            rank = Rank.ALWAYS if breach.kind is GUARANTEE and is_worst else Rank.VERBOSE
+            screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, rank=rank, below=row)
+            screen.command("replay", replay_of(breach.outcome), rank, below=row)
+    flaws = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
+    screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in flaws.items()], Rank.VERBOSE, hang=2)
+    if flaws:
+        screen.command("about", f"fencepost bugs show {next(iter(flaws))}")
+
+
+def add_broken_guarantees(screen: Screen, campaign: Campaign, explained: str | None) -> None:
+    """Add each broken guarantee with a seed, unless the only one is the rule that is explained next."""
+    guarantees = [breach for breach in campaign.broken.worst_first() if breach.kind is GUARANTEE]
+    if [breach.violation.rule for breach in guarantees] not in ([], [explained]):
+        screen.listed("harm", ["; ".join(f"{one.violation.rule} {_runs_words(one)}" for one in guarantees)])
+
+
+def broken_data(campaign: Campaign, replay_of: ReplayOf) -> dict[str, Any]:
+    """Return the field `broken` of `--json`."""
+    broken = campaign.broken
+    rules = [
+        {
+            "rule": breach.violation.rule,
+            "kind": str(breach.kind),
+            "runs": breach.runs,
+            "seed": breach.outcome.seed,
+            "message": breach.violation.message,
+            "flaws": None if breach.violation.flaws is None else list(breach.flaw_ids),
+            "accepted": breach.outcome.is_accepted,
+            "replay": replay_of(breach.outcome),
+        }
+        for breach in broken.worst_first()
+    ]
+    counts = {"harmed": broken.harmed, "triggered": broken.triggered, "unexplained": broken.unexplained}
+    return {**counts, "accepted": campaign.series.accepted_flaws, "rules": rules}

@@ -1,0 +1,90 @@
+"""Counts the rules that the runs of a campaign have broken, and how many of those runs harmed clients."""
+
+from dataclasses import dataclass, field
+
+from fencepost.checkers.core.rule import RuleKind
+from fencepost.checkers.core.verdict import INVALID
+from fencepost.checkers.suite.registry import kind_of
+from fencepost.checkers.suite.severity import severity_rank
+from fencepost.harness.results.violations.order import is_guarantee, worst_first
+from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.search.outcome import SeedOutcome
+
+#: A rule, and the flaws that were found to break it.
+Attribution = tuple[str, tuple[str, ...]]
+_KEPT_SEEDS = 100
+
+
+@dataclass(slots=True)
+class Breach:
+    """The runs that broke one rule and, as released, did so because of the same flaws.
+
+    outcome, violation: the first of these runs, and its first violation of the rule.
+    seeds: the first of them.
+    """
+
+    outcome: SeedOutcome
+    violation: ReportedViolation
+    runs: int = 0
+    seeds: list[int] = field(default_factory=list)
+
+    @property
+    def kind(self) -> RuleKind:
+        """Whether the rule is a guarantee or a mechanism."""
+        return kind_of(self.violation.rule, self.violation.checker)
+
+    @property
+    def flaw_ids(self) -> tuple[str, ...]:
+        """The known flaws behind it."""
+        return _flaw_ids(self.violation)
+
+
+def _flaw_ids(violation: ReportedViolation) -> tuple[str, ...]:
+    return tuple(flaw["id"] for flaw in violation.flaws or ())
+
+
+class BrokenRules:
+    """Adds up the violations of all runs. Its size does not grow with their number.
+
+    harmed: the runs that broke a guarantee.
+    triggered: those that broke only mechanisms, each because of a known flaw.
+    unexplained: those that broke only mechanisms, at least one without a known flaw.
+    """
+
+    def __init__(self) -> None:
+        self.harmed = self.triggered = self.unexplained = 0
+        self._breaches: dict[tuple[object, ...], Breach] = {}
+
+    def add(self, outcome: SeedOutcome) -> None:
+        """Count the outcome of the next seed."""
+        if outcome.verdict != INVALID and not outcome.is_accepted:
+            return
+        firsts: dict[str, ReportedViolation] = {}
+        for violation in worst_first(outcome.violations):
+            # The flaws are attached to only one violation of each rule.
+            if violation.rule not in firsts or violation.flaws is not None:
+                firsts[violation.rule] = violation
+        for rule, violation in firsts.items():
+            key = rule, violation.flaws is None, _flaw_ids(violation), outcome.is_accepted
+            breach = self._breaches.setdefault(key, Breach(outcome, violation))
+            breach.runs += 1
+            if len(breach.seeds) < _KEPT_SEEDS:
+                breach.seeds.append(outcome.seed)
+        if any(map(is_guarantee, outcome.violations)):
+            self.harmed += 1
+        elif firsts and all(violation.flaws for violation in firsts.values()):
+            self.triggered += 1
+        elif firsts:
+            self.unexplained += 1
+
+    def worst_first(self) -> list[Breach]:
+        """Return all breaches: guarantees first, and of one rule, those that no flaw explains."""
+        return sorted(
+            self._breaches.values(),
+            key=lambda breach: (*severity_rank(breach.violation.rule, breach.violation.checker), bool(breach.flaw_ids)),
+        )
+
+    def attributions_before(self, seed: int) -> tuple[Attribution, ...]:
+        """Return what the seeds below this one have found. They must all be counted."""
+        early = (breach for breach in self._breaches.values() if breach.outcome.seed < seed and breach.flaw_ids)
+        return tuple((breach.violation.rule, breach.flaw_ids) for breach in early)
