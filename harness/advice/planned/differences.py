@@ -11,16 +11,17 @@ from dataclasses import dataclass, field
 from fencepost.harness.advice.planned.nodes import Nodes
 from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS
 from fencepost.harness.advice.planned.statements import Statement, statements_of
-from fencepost.harness.cluster_files.described.description import Description, Platform
-from fencepost.model.configuration.known import DYNAMIC_QUORUM
-from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, MEMBERSHIP, MIGRATION
+from fencepost.harness.cluster_files.described.description import IDENTITY, RACK, Description, Platform, values_of
+from fencepost.harness.cluster_files.described.identities import short_host
+from fencepost.model.configuration.node import zookeeper_servers
+from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, MEMBERSHIP, MIGRATION, NODE_ID, ROLES
 
 #: The simulated settings whose effect the rehearsal's clients and crashes meet, or that `planned.checks` checks.
 _REHEARSED = re.compile(
     r"(controller|broker|replica|zookeeper|leader\.imbalance|controlled\.shutdown|log\.flush|metadata\.(log\.)?max)\..*"
     r"|(transaction\.state\.log|offsets\.topic)\.(replication\.factor|min\.isr)|default\.replication\.factor"
     r"|min\.insync\.replicas|num\.partitions|unclean\.leader\..*|auto\.leader\.rebalance\.enable|request\.timeout\.ms"
-    r"|initial\.broker\.registration\.timeout\.ms|group\.initial\.rebalance\.delay\.ms|tickTime|(init|sync)Limit|snapCount"
+    r"|initial\.broker\.registration\.timeout\.ms|tickTime|(init|sync)Limit|snapCount"
 )
 #: These change only speed, or what is reported.
 _HARMLESS = re.compile(
@@ -69,15 +70,33 @@ def differences_of(
             found.rehearsed.append(name)
         else:
             (found.harmless if _HARMLESS.fullmatch(name) else found.untested).append(name)
-    found.untested += _of_deployment(today, planned)
-    read = {name for name, _ in _read_settings(today) ^ _read_settings(planned)}
-    read.update(found.rehearsed, found.harmless, found.untested)
+    found.untested += [*_of_deployment(today, planned), *_of_topics(today, planned)]
+    read = {*found.rehearsed, *found.harmless, *found.untested}
+    # A reader replaces some settings before they reach a node, such as the listeners of pods.
+    for name in sorted({name for name, _ in _read_settings(today) ^ _read_settings(planned)} - read):
+        if not _follows_nodes(name, today, nodes, found.rehearsed):
+            found.untested.append(name)
+        read.add(name)
     for statement in sorted(statements_of(today) ^ statements_of(planned)):
         if _HARMLESS_PLACES.fullmatch(statement.words):
             found.harmless.append(statement.words)
-        elif not (statement in derived or statement.sets(read) or _adds_nodes(statement, today, planned, nodes)):
+        elif not (statement in derived or _sets(statement, read) or _adds_nodes(statement, today, planned, nodes)):
             found.untested.append(statement.words)
     return Differences(*(list(dict.fromkeys(names)) for names in (found.rehearsed, found.harmless, found.untested)))
+
+
+def _sets(statement: Statement, settings: Collection[str]) -> bool:
+    return statement.path[0] != "kafkatopic" and statement.sets(settings)
+
+
+def _follows_nodes(name: str, today: Description, nodes: tuple[Nodes, Nodes], rehearsed: Collection[str]) -> bool:
+    """Return whether a setting differs only because nodes come, go, or get another role."""
+    if nodes[0].keys() == nodes[1].keys() and not {ROLES, MIGRATION, NODE_ID}.intersection(rehearsed):
+        return False
+    if name in (*IDENTITY, *MEMBERSHIP, *_OF_QUORUM_LISTENER, RACK) or name.startswith("server."):
+        return True
+    # Elsewhere `_changed_settings` has compared all settings of the nodes that stay.
+    return today.platform is not Platform.KUBERNETES
 
 
 def _changed_settings(old: Nodes, new: Nodes) -> dict[str, bool]:
@@ -113,6 +132,8 @@ def _adds_nodes(statement: Statement, today: Description, planned: Description, 
     sites = {site.name for site in today.sites} ^ {site.name for site in planned.sites}
     if today.platform is Platform.COMPOSE:
         section, name, *_ = (*statement.path, "")
+        if statement.path[-1] == "image":
+            return all(statement.value in {one.value for one in statements_of(files)} for files in (today, planned))
         volumes = (files.volume_sources.get(site, ()) for files in (today, planned) for site in sites)
         return name in sites if section == "services" else section == "volumes" and any(name in own for own in volumes)
     if statement.path[0] == "kafkanodepool" and statement.path[1] in sites:
@@ -137,5 +158,27 @@ def _of_deployment(today: Description, planned: Description) -> Iterator[str]:
     )
     if not set(",".join(old).split(",")) <= {"", *",".join(new).split(",")}:
         yield BOOTSTRAP_SERVERS
-    if DYNAMIC_QUORUM in dict(_read_settings(today) ^ _read_settings(planned)):
-        yield "the kind of quorum"
+    old, new = (
+        {
+            server
+            for node in files.identities
+            if node.zookeeper_connect
+            for server in zookeeper_servers(node.zookeeper_connect.value)
+        }
+        for files in (today, planned)
+    )
+    if {short_host(server) for server in old - new} & {short_host(server) for server in new - old}:
+        yield "a ZooKeeper server's address"
+
+
+def _of_topics(today: Description, planned: Description) -> Iterator[str]:
+    """Yield the topics whose declarations differ. One that a tool has reported is left to the comparison of texts."""
+    reported = {topic.name for files in (today, planned) for topic in files.topics if topic.placement}
+    old, new = (
+        {
+            topic.name: (topic.partitions, topic.replicas, values_of((*topic.stated_settings, *topic.other_settings)))
+            for topic in files.topics
+        }
+        for files in (today, planned)
+    )
+    yield from (f"the topic {name}" for name in sorted({*old, *new} - reported) if old.get(name) != new.get(name))

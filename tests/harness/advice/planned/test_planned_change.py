@@ -207,6 +207,24 @@ def test_an_untested_difference_is_named_and_prevents_a_pass(today, planned, unt
     assert any(untested in doubt for doubt in change.doubts)
 
 
+TOPIC = "---\napiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaTopic\nmetadata: {name: orders}\nspec: {replicas: 1}\n"
+LISTENERS = "{offsets.topic.replication.factor: 1, inter.broker.listener.name: OTHER}"
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "phrase"),
+    [
+        ([on_zookeeper(1)], [on_zookeeper(1).replace("z1:2181", "z1:2182") + SLOWER], "ZooKeeper server's address"),
+        (strimzi(), strimzi(config=LISTENERS), "inter.broker.listener.name"),
+        ([strimzi()[0] + TOPIC], strimzi(config=THREADS), "the topic orders"),
+        (compose("a", "a"), ["4.1.0".join(compose("a", "a", "a")[0].rsplit("4.0.0", 1))], "services.c3.image"),
+    ],
+    ids=["port", "listener of pods", "deleted topic", "image of a new node"],
+)
+def test_a_difference_that_no_simulated_node_shows_leaves_a_doubt(today, planned, phrase):
+    assert any(phrase in doubt for doubt in change_of(today, planned).doubts)
+
+
 def change_of(today: list[str], planned: list[str], **options):
     given = SimulationOptions(cluster_file=(Path(folder("today", today)),), **options)
     return read_change(1, given, describe_cluster(given), [Path(folder("planned", planned))], ())
