@@ -65,5 +65,7 @@ def later_faults(schedule: Sequence[Fault], fired_us: Mapping[int, int], time_us
     # guarantees in advance: without it, they would still check less.
     if any(not fault.is_generated or fault.beyond for fault in schedule):
         return frozenset()
-    needed = referred_to(schedule, (position for position, at_us in fired_us.items() if at_us <= time_us))
-    return frozenset(range(len(schedule))) - needed
+    # The trace of a nested branch may know of more faults than this schedule has.
+    everything = frozenset(range(len(schedule)))
+    fired = (position for position, at_us in fired_us.items() if at_us <= time_us and position in everything)
+    return everything - referred_to(schedule, fired)

@@ -481,3 +481,8 @@ def test_branches_must_be_asked_for(arguments, branches, tmp_path, monkeypatch, 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(Pool, "run", refuse)
     assert f"asked for {branches} branches" in in_process(monkeypatch, capsys)(*arguments.split())[2]
+
+
+def test_later_faults_ignores_a_fired_fault_that_the_schedule_lacks():
+    schedule = [Fault("pause", 10, at_us, target="broker", draws=at_us) for at_us in (1, 9)]
+    assert later_faults(schedule, {0: 1, 1: 9, 2: 3}, 5) == {1}
