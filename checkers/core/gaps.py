@@ -62,6 +62,9 @@ class GapKind(StrEnum):
         return _CASES.get(self, self)
 
 
+#: What the extra runs with a plugin can find, also beside a violation.
+OF_PLUGINS = (GapKind.NOT_DETERMINISTIC, GapKind.UNREALISTIC_CHANGE)
+
 _CASES = {
     GapKind.PLUGIN_FAILED: GapKind.COMMAND_FAILED,
     GapKind.NOT_DETERMINISTIC: GapKind.COMMAND_FAILED,

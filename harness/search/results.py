@@ -254,7 +254,7 @@ class Campaign:
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
         self.downtime.add(outcome.away)
-        self.comparison.add(outcome.seed, outcome.figures)
+        self.comparison.add(outcome.seed, outcome.figures, outcome.case)
         self.branches.add(outcome.branches)
         self.refusals.update(outcome.refusals)
         self.cpu_seconds += outcome.cpu_seconds

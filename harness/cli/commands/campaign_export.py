@@ -52,6 +52,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "refusals": dict(sorted(campaign.refusals.items())),
         **({"plugins": [plugin.to_data() for plugin in config.plugins]} if config.plugins else {}),
         **({} if (sweep := grid_of(campaign)) is None else {"sweep": sweep.to_data()}),
+        **({"baseline": campaign.comparison.to_data()} if campaign.comparison else {}),
         "sought": list(config.sought),
         "kernel_events": campaign.kernel_events,
     }

@@ -14,7 +14,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import OF_PLUGINS, GapKind
+from fencepost.checkers.core.plugin_claims import waived_words
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.cli.commands.broken_rules_output import (
@@ -32,6 +33,7 @@ from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, output, totals
+from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import COLUMNS, Screen
@@ -198,10 +200,11 @@ def add_verdict(
     output.add_guarantees(screen, verdict, conclusion.claims)
     _add_unknown(screen, campaign)
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
-    screen.listed("plugin", [gap.message for gap in of_failures if gap.kind == GapKind.NOT_DETERMINISTIC][:1])
+    screen.listed("plugin", [gap.message for gap in of_failures if gap.kind in OF_PLUGINS][:1])
     if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
     add_table()
+    add_comparison(screen, campaign.comparison, verdict == "invalid", partial(_rerun, campaign))
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
     if verdict != "invalid":
@@ -357,6 +360,7 @@ def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
     """Return the text after the verdict. It names the broken rules in the order in which they are explained."""
     unchecked = guarantees.unchecked_words(campaign.conclusion().claims)
     sentence, changed = _verdict_words(campaign, smallest), changed_words(campaign.config.plugins)
+    changed += waived_words(campaign.conclusion().claims)
     return (sentence.removesuffix(".") if changed else sentence) + changed + unchecked
 
 
@@ -422,6 +426,12 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
     faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""
     return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
+
+
+def _rerun(campaign: Campaign, seed: int) -> str:
+    """Like `replay_of`, also for a seed whose outcome was not kept."""
+    unkept = SeedOutcome(seed, "valid", case=campaign.comparison.cases.get(seed))
+    return replay_of(campaign, campaign.outcomes.get(seed, unkept))
 
 
 def coverable(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:

@@ -88,6 +88,7 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     if spec.plugins:
         files = joined(plugin.file for plugin in spec.plugins)
         overview.setup.append("; ".join([f"Plugin: {files}", *plugin_lines(campaign.conclusion().claims)]))
+    overview.baseline = campaign.comparison
     overview.notes += cluster.surprises
     overview.times_divided_by = cluster.times_divided_by
     overview.sweep = grid_of(campaign)

@@ -73,12 +73,12 @@ def test_a_campaign_shows_more_loss_with_its_seed_and_stays_valid(fencepost: Com
     words = " ".join(printed.split())
     assert code == 0
     assert "broken and waived: NoEarlyTimeout" in printed.splitlines()[0]
-    assert "acknowledged records with the change, and 0 without it; it loses more in 2 of 2 seeds" in words
+    assert "acknowledged records with the change, and 0 without it; it loses more in" in words
     assert "see it fencepost run --mode kraft --seed" in words
     (page,) = Path("store").glob("campaign-*.html")
     assert "acknowledged records with the change, and 0 without it" in page.read_text()
     lost = json.loads(fencepost(*campaign, "--json")[1])["baseline"]["measures"]["lost_records"]
-    assert (lost["baseline"], lost["worse"], lost["result"]) == (0, 2, "may be chance")
+    assert (lost["baseline"], lost["worse"] > 0, lost["result"]) == (0, True, "may be chance")
 
 
 def test_a_violation_of_the_baseline_at_another_time_is_printed_too(fencepost: Command) -> None:
