@@ -111,7 +111,16 @@ def planned_change(
     notes = [*upgrade.notes, *_notes(spec, old, new, differences)]
     notes += [problem.sentence for problem in problems if not (problem.gap or problem.headline)]
     doubts = list(dict.fromkeys(doubts))
-    change = PlannedChange(spec, roll, moves, differences, contradictions, doubts, notes, upgrade.open_return)
+    change = PlannedChange(
+        spec,
+        roll,
+        moves,
+        differences,
+        contradictions=contradictions,
+        doubts=doubts,
+        notes=notes,
+        open_return=upgrade.open_return,
+    )
     if moves:
         for name, node in new.items():
             file = roll.file_of(node)

@@ -22,6 +22,7 @@ _BY_OPERATION = {
     "elect-leader": "ElectLeaders",
     "reassign": "AlterPartitionReassignments",
     "unregister-broker": "UnregisterBroker",
+    "update-feature": "UpdateFeatures",
     "describe-quorum": "DescribeQuorum",
     "add-controller": "AddRaftVoter",
     "remove-controller": "RemoveRaftVoter",

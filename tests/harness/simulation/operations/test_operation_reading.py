@@ -117,7 +117,8 @@ def example(f: str, name: str = "") -> dict[str, Any]:
 
 
 def test_every_simulated_operation_is_declared():
-    assert set(OPERATIONS) == set(KINDS)
+    # Only a step of a procedure changes a feature, so no workload has that operation.
+    assert set(OPERATIONS) == {*KINDS, "update-feature"}
 
 
 @pytest.mark.parametrize("f", KINDS)
