@@ -21,7 +21,11 @@ settings such as `bug` are refused. [Write a schedule](../protocol/schedules-and
 That is the stored form. A file may also use short forms:
 
 - A time with a unit, without `_us` in the name: `"at": "3s"`, `"offset": "-2s"`.
-- A target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, `"broker but first"`."""
+- A target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, `"broker but first"`.
+- A whole fault as a line, which `--fault` and `cluster.run` take too: `"pause active-controller at 3s for 9s"`.
+
+A line is `KIND [TARGET] [FIELD=VALUE ...] [at TIME] [for DURATION]`. Without `at`, the fault begins once the cluster
+works. Without `for`, it lasts until the heal. The run is long enough for its faults."""
 
 _FAULTS = """\
 Any fault can have these fields. Other fields are refused unless its kind takes them.

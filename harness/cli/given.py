@@ -111,6 +111,7 @@ class ModelOptions(Options):
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions):
     """The options of a simulated run, which `build_spec` reads."""
 
+    fault: tuple[str, ...] = ()
     profile: str | None = None
     transaction_version: str | None = None
     #: The command has set `workload_kind`, and not the user.

@@ -19,7 +19,7 @@ _PURPOSES = {
     "expect input-ids output-ids verify allow recover-within strict plugin permanent ordinary-topics "
     "must-survive must-stay-writable rows planned must-roll-back "
     "assume migration topics partitions model models level initial option engine",
-    "Faults": "schedule sweep case never accept faults seed duration bug as-released repaired flaw control",
+    "Faults": "fault schedule sweep case never accept faults seed duration bug as-released repaired flaw control",
     "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "

@@ -415,9 +415,17 @@ SIMULATED_CLUSTER = (
 SIMULATED_RUN = (
     DURATION.here(unset="15s; 30s with a schedule, for a migration, and with Kafka's own timeouts"),
     FAULTS.here(
-        "`general` leaves out the hand-written sequences. `beyond` generates faults that no cluster survives, and "
-        "checks the rules that must still hold.",
+        "A family (crash, pause, partition, delay) stands for its kinds, and an invariant (such as epoch-fencing) for "
+        "those that test it. `general` leaves out the hand-written sequences. `beyond` generates faults that no "
+        "cluster survives, and checks the rules that must still hold.",
         metavar="all|general|core|beyond|KIND,...",
+    ),
+    Option(
+        "--fault",
+        Text("LINE"),
+        'Inject this fault instead of random ones, such as "pause active-controller for 20s" or "kill broker 2 at 5s"; '
+        "repeatable. Without `at` it begins once the cluster works, and without `for` it lasts until the heal.",
+        multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),
     BUG,

@@ -6,7 +6,8 @@ from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.simulation.own_workload import with_workload_file
 from fencepost.harness.simulation.plugin_use import check_plugins, is_unused, unused_parts
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in, other_code
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, given_schedule
+from fencepost.harness.simulation.schedules.line_times import ready_at
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, given_schedule, schedule_of
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.user_rule import require_code
@@ -14,15 +15,18 @@ from fencepost.model.configuration.shape import Shape
 
 
 def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
-    """Read `--schedule`, which may name the plugins' faults and targets. Raises InputError."""
-    if options.schedule is None:
+    """Read `--schedule` and `--fault`, which may name the plugins' faults and targets. Raises InputError."""
+    if options.schedule is None and not options.fault:
         return None
     # The cluster depends on the schedule, so a plugin's fault learns only what the options say. A written schedule is
     # the same for all seeds.
     shape = Shape(brokers=options.brokers or Shape().brokers, clients=options.clients)
     duration_us = options.duration or DEFAULT_DURATION_US
     spec = RunSpec(0, options.mode or "kraft", shape=shape, duration_us=duration_us, plugins=options.plugins)
-    return given_schedule(options.schedule, takes_steps=True, spec=spec if options.plugins else None)
+    of_plugins, ready = spec if options.plugins else None, ready_at(options.profile)
+    if options.schedule is None:
+        return schedule_of(list(options.fault), "--fault", of_plugins, ready)
+    return given_schedule(options.schedule, takes_steps=True, spec=of_plugins, lines=options.fault, ready=ready)
 
 
 def with_plugins(spec: RunSpec, plugins: Sequence[Plugin], is_stored_run: bool = False) -> tuple[RunSpec, list[str]]:

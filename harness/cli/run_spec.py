@@ -28,6 +28,7 @@ from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.release_defaults import with_release_timeouts
+from fencepost.harness.simulation.schedules.line_times import long_enough
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     Simulation,
@@ -35,6 +36,7 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_fields,
     own_simulation,
     with_own_workload,
+    written_faults,
 )
 from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
@@ -80,6 +82,7 @@ class RunOptions(NamedTuple):
     preconditions: the preconditions of a migration that the brokers do not meet.
     is_ephemeral: some nodes have no persistent volume.
     configuration: all that was read, for `advise`.
+    has_written_faults: the user has written the schedule.
     """
 
     spec: RunSpec
@@ -94,6 +97,7 @@ class RunOptions(NamedTuple):
     preconditions: tuple[Precondition, ...] = ()
     is_ephemeral: bool = False
     configuration: Configuration | None = None
+    has_written_faults: bool = False
 
     @property
     def warnings(self) -> list[str]:
@@ -169,6 +173,9 @@ def build_spec(
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
     if schedule is not None:
         spec, remarks = _with_schedule(spec, schedule, options, has_seed)
+        is_fixed = options.duration is not None or (not schedule.is_example and "duration" in own_fields(schedule.data))
+        spec = long_enough(spec, written_faults(schedule.data), is_fixed, schedule.source)
+        check_duration(spec.duration_us, schedule.source)
         differences += remarks
     spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
     differences += remarks
@@ -194,7 +201,8 @@ def build_spec(
     answer = answer if each_topic else with_weakest
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     remark(*notes if prints_notes else ())
-    return answer._replace(notes=notes)
+    is_users = schedule is not None and is_written(schedule) and (not schedule.is_example or bool(options.fault))
+    return answer._replace(notes=notes, has_written_faults=is_users and bool(spec.faults))
 
 
 def _spec(
@@ -434,7 +442,7 @@ def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:
     except FaultError as error:
         raise InputError(f"--faults: {error}") from None
     if selection != ALL and has_schedule:
-        raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
+        raise InputError("--faults: cannot be used with --schedule or --fault, which list all faults; use one of them")
 
 
 def _with_racks(shape: Shape, configuration: Configuration) -> Shape:

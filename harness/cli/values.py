@@ -71,6 +71,8 @@ class Choice(click.Choice):  # type: ignore[type-arg]  # not generic before clic
     """One of a few words. The error for another word suggests the nearest."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        if value == "zookeeper" and value not in self.choices and "zk" in self.choices:
+            return "zk"
         if value not in self.choices:
             hint = did_you_mean(value, self.choices, other_words=_MODE_WORDS)
             self.fail(f"{value!r} is not known; {hint}", param, ctx)

@@ -36,6 +36,9 @@ class Dispatcher:
         self._suspects = suspects
         self._outcomes = outcomes
         self._running: dict[int, Case] = {}
+        #: The cases whose workers have died, and the numbers of those that have had their second try.
+        self._orphans: list[tuple[Case, int]] = []
+        self._retried: set[int] = set()
 
     def tasks(self, on_round: Callable[[Campaign], None]) -> Iterator[Task | NotYet]:
         """Yield the task of each case, or `NotYet` while the next case must wait for an earlier one."""
@@ -45,8 +48,9 @@ class Dispatcher:
             campaign.planned += round_.size if round_.title else 0
             on_round(campaign)
             yield from self._tasks_of(self._time_limit.within_share(round_, self._resumption))
-            if round_.title is None:
-                return  # seeds are the last round, so idle workers can exit
+            if round_.title is None:  # Seeds are the last round, so idle workers can exit unless a seed may need them.
+                yield from self._until_idle() if self._retries_cases else ()
+                return
             yield from self._until_idle()
             yield from self._repetitions()
             if campaign.stopped is not None:
@@ -55,6 +59,7 @@ class Dispatcher:
     def _tasks_of(self, round_: Round) -> Iterator[Task | NotYet]:
         numbers = itertools.count(self._campaign.next_number)
         for case in round_.cases:
+            yield from self._second_tries()
             yield from self._repetitions()
             if self._outcomes.has_enough_failures:
                 return
@@ -63,6 +68,7 @@ class Dispatcher:
                 continue
             number = next(numbers)
             while number - _MOST_AHEAD >= self._campaign.next_number:
+                yield from self._second_tries()
                 yield NotYet()
             if (outcome := self._resumption.take(case.name, number)) is not None:
                 self._campaign.resumed += 1
@@ -92,8 +98,13 @@ class Dispatcher:
         self._running[number] = case
         return Task(case, number, self._config.store_policy)
 
-    def _until_idle(self) -> Iterator[NotYet]:
+    def _second_tries(self) -> Iterator[Task]:
+        while self._orphans:
+            yield self._begin(*self._orphans.pop(0))
+
+    def _until_idle(self) -> Iterator[Task | NotYet]:
         while self._running:
+            yield from self._second_tries()
             yield NotYet()
 
     def receive(self, result: TaskResult) -> None:
@@ -104,6 +115,11 @@ class Dispatcher:
         if result.is_part:  # a failure that the worker is still confirming
             self._suspects.note(replace(result.value, seed=number, case=case.name))
             return
+        if self._gets_second_try(result):
+            self._orphans.append((case, number))
+            self._retried.add(number)
+            self._campaign.retried.append(case.name or f"seed {number}")
+            return
         outcome = self._suspects.settled(case, outcome_of_task(result, self._config.store), self._running.keys())
         del self._running[number]
         if outcome is None:
@@ -112,6 +128,15 @@ class Dispatcher:
         if is_undecided and self._config.subject.about.cuts_runs_off:
             self._time_limit.stop_if_reached()
         self._outcomes.add(case, outcome)
+
+    @property
+    def _retries_cases(self) -> bool:
+        """Whether a dead worker's case runs again. An inexact run may have been failing, and Dask retries itself."""
+        return self._config.subject.about.is_exact and not self._config.is_remote
+
+    def _gets_second_try(self, result: TaskResult) -> bool:
+        is_dead = result.death is not None and result.overdue is None
+        return is_dead and self._retries_cases and result.item.number not in self._retried
 
     def require_all_ended(self, pool: TaskPool) -> None:
         """Raise FencepostError if a case is still running, because the pool has given up at its deadline."""

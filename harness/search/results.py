@@ -32,6 +32,7 @@ from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.simulation.plugins.plugin import Plugin
 from fencepost.harness.simulation.spec import RunSpec, names_own_workload
 from fencepost.histories.errors import FencepostError
+from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import named_kinds
 
@@ -189,6 +190,7 @@ class Campaign:
     resumed: how many of them an earlier command ran.
     workers: their number on a Dask cluster, else None.
     deaths: how many workers died.
+    retried: the names of the cases that were tried again because of that.
     failing: rule -> the number of seeds that broke it first.
     reasons: the same for the kind of their first gap.
     runs_by_cause, first_by_cause: for each key of `SeedOutcome.causes`, the number of its seeds, and the first.
@@ -223,6 +225,7 @@ class Campaign:
         self.summary: Path | None = None
         self.page: Path | None = None
         self.unwritten: list[str] = []
+        self.retried: list[str] = []
         self.announcements: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.downtime = Coverage(), OutageStats()
@@ -326,7 +329,8 @@ class Campaign:
         if draw_from is None or not self.done or config.search_only or self.count("invalid"):
             return []
         named = named_kinds(draw_from)
-        claims = [Claim(ClaimKind.FAULT, kind, confirmed=injected.get(kind, 0)) for kind in named]
+        numbers = {name: sum(injected[kind] for kind in injected if is_meant_by(name, kind)) for name in named}
+        claims = [Claim(ClaimKind.FAULT, name, confirmed=number) for name, number in numbers.items()]
         missing = [claim for claim in claims if not claim.confirmed]
         if not missing and not injected:
             claims = missing = [Claim(ClaimKind.FAULT)]

@@ -33,18 +33,18 @@ class Resumption:
                 elif UNCONFIRMED in outcome.extra:
                     self.unconfirmed[outcome.name] = outcome
         seeds = (outcome for path in paths[:1] for outcome in read_journal(path) if outcome.case is None)
-        self._seeds: Iterator[SeedOutcome] = takewhile(_is_complete, seeds)
+        self._seeds: Iterator[SeedOutcome] = seeds
 
     def take(self, name: str | None, number: int) -> SeedOutcome | None:
         """Return the outcome that the interrupted campaign had for a case, or None if the case must run.
 
-        name: None for a seed. Ask for seeds in ascending order. Once one is missing, all later ones give None too.
+        name: None for a seed. Ask for seeds in ascending order. Once the journal ends, all later ones give None too.
         """
         if name is not None:
             return replace(self.named.pop(name), seed=number) if name in self.named else None
         outcome = next(self._seeds, None)
         if outcome is not None and outcome.seed == number:
-            return outcome
+            return outcome if _is_complete(outcome) else None
         self._seeds = iter(())
         return None
 
@@ -62,7 +62,8 @@ class Resumption:
         if journal is None:
             return
         has_end = config.seeds != UNLIMITED or config.subject.untested(campaign.done) is not None
-        is_unfinished = campaign.interrupted or (campaign.stopped == TIME_IS_UP and has_end)
+        has_dead_worker = any(kind == GapKind.WORKER_DIED for kind, _ in campaign.reasons)
+        is_unfinished = campaign.interrupted or (campaign.stopped == TIME_IS_UP and has_end) or has_dead_worker
         # After an edit of the program, the outcomes are partly those of other code than the journal names.
         if not is_unfinished or config.subject.has_changed():
             delete(*journal.earlier(), journal.path)

@@ -12,6 +12,7 @@ from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.own_workload import with_own_operations
 from fencepost.harness.simulation.plugins.faults import expanded
 from fencepost.harness.simulation.procedures.validation import all_settings, check_procedure
+from fencepost.harness.simulation.schedules.line_times import ready_at
 from fencepost.harness.simulation.spec import (
     MIN_DURATION_US,
     ON_ZOOKEEPER,
@@ -40,12 +41,15 @@ from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.resource_settings import check_topic, static_values
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.schedule.lint import check_hand_written
 from fencepost.nemesis.schedule.reading import schedule_from_data
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
+
+_MAX_DURATION_US = 24 * 3600 * 1_000_000
 
 
 def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
@@ -128,9 +132,10 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
         workload = read_operations(workload, where, spec.shape.clients)
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
+        written = (typed_fault(one, ready_at(spec.profile)) if isinstance(one, str) else one for one in faults)
         faults = [
             stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
-            for index, fault in enumerate(faults)
+            for index, fault in enumerate(written)
         ]
         faults = expanded(faults, spec.plugins, partial(plugin_info, spec), where)
     if faults is not None:
@@ -139,7 +144,9 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
 
 
 def check_duration(duration_us: int | None, where: str) -> None:
-    """Raise InputError if a fault phase of this length is too short."""
+    """Raise InputError if a fault phase of this length is too short or too long."""
+    if duration_us is not None and duration_us > _MAX_DURATION_US:
+        raise InputError(f"{where}: a run can last at most 24h, because its history is kept in memory; use more runs")
     if duration_us is not None and duration_us < MIN_DURATION_US:
         raise InputError(f"{where}: must be at least 1s; a cluster needs that long to start")
 

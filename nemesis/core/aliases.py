@@ -1,4 +1,38 @@
-"""Synonyms for the names of kinds and roles. They are used only for "did you mean" hints."""
+"""Synonyms for the names of kinds and roles. Exact ones are accepted; aliases only give a "did you mean" hint."""
+
+#: The words that a line or `--faults` may have in place of a kind.
+KIND_SYNONYMS = {
+    **dict.fromkeys(("crash", "sigkill", "kill-9", "oom-kill"), "kill"),
+    **dict.fromkeys(("gc", "gc-pause", "freeze", "sigstop", "stop-the-world"), "pause"),
+    **dict.fromkeys(("sigterm", "controlled-shutdown"), "shutdown"),
+    **dict.fromkeys(("power-off", "power-outage", "power-failure"), "power-loss"),
+    **dict.fromkeys(("session-expiry", "session-timeout"), "expire-session"),
+    "crash-loop": "restart-loop",
+    "packet-loss": "loss",
+    "connection-reset": "reset",
+    "disk-full": "full-disk",
+    "slow-disk": "slow-fsync",
+    "disk-stall": "stalled-disk",
+    "reassignment": "reassign-partition",
+}
+#: The further words of `--faults` for a family of faults or an invariant.
+GROUP_SYNONYMS = {
+    "crashes": "crash",
+    "pauses": "pause",
+    "gc-pauses": "pause",
+    **dict.fromkeys(("partitions", "network-partition", "network-partitions"), "partition"),
+    **dict.fromkeys(("delays", "latency"), "delay"),
+    "fencing": "epoch-fencing",
+}
+#: The words that a line may have in place of a role.
+ROLE_SYNONYMS = {
+    "standby": "standby-controller",
+    "zk": "zookeeper",
+    "zk-leader": "zookeeper-leader",
+    "zk-follower": "zookeeper-follower",
+    "partition-leader": "leader",
+    "txn-coordinator": "transaction-coordinator",
+}
 
 #: The kinds of fault that each synonym may mean.
 KIND_ALIASES: dict[str, tuple[str, ...]] = {

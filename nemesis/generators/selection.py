@@ -5,6 +5,7 @@
   sequence without other faults, because a narrow time window needs a healthy cluster and no later repair.
 - `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
 - A list of kinds: episodes with each of those kinds. After one of the names above, it adds such episodes.
+- A family such as `crash`, or an invariant such as `epoch-fencing`, stands for its default kinds in this mode.
 - `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
 - `plugin:NAME` is a plugin's fault. The harness generates it, so it is skipped here.
 
@@ -19,7 +20,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.histories.fault_families import GROUP_NAMES, is_meant_by
 from fencepost.histories.modes import Mode
+from fencepost.nemesis.core.aliases import GROUP_SYNONYMS, KIND_SYNONYMS
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
@@ -82,21 +85,37 @@ def selected_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     known = kinds_of(mode)
     if selection in (ALL, GENERAL):
         return known
+    names = tuple(dict.fromkeys(kind for name in _names(selection) for kind in members_of(name, known)))
     known += tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and kind.only_if_named)
-    names = tuple(dict.fromkeys(name.strip() for name in selection.split(",")))
     for name in names:
         if name in KINDS and KINDS[name].plane in CLIENT_PLANES:
             raise FaultError(f"only real clients meet the fault {name}; use it with `fencepost exec`")
         if name not in known:
             if name in KINDS and KINDS[name].modes:
                 raise FaultError(f"{name} is a kind of fault of --mode {KINDS[name].modes[0]} only")
-            raise FaultError(unknown_kind(name, (*MIXES, CATASTROPHIC, *known)))
+            raise FaultError(unknown_kind(name, (*MIXES, CATASTROPHIC, *GROUP_NAMES, *known)))
     return names
 
 
 def named_kinds(selection: str) -> list[str]:
-    """Return the kinds that a value of `--faults` names one by one: `flap` for `all,flap`."""
-    return [name for name in dict.fromkeys(map(str.strip, selection.split(","))) if name in KINDS]
+    """Return the kinds, families and invariants that a value of `--faults` names: `flap` for `all,flap`."""
+    return [name for name in _names(selection) if name in KINDS or name in GROUP_NAMES]
+
+
+def kinds_among(selection: str, offered: Sequence[str]) -> tuple[str, ...]:
+    """Return the names in a value of `--faults`, with each family replaced by those of its members that are offered."""
+    return tuple(dict.fromkeys(kind for name in _names(selection) for kind in members_of(name, offered) or (name,)))
+
+
+def members_of(name: str, kinds: Sequence[str]) -> tuple[str, ...]:
+    """Return those of the kinds that a family or an invariant stands for. Any other name stands for itself."""
+    return tuple(kind for kind in kinds if is_meant_by(name, kind)) if name in GROUP_NAMES else (name,)
+
+
+def _names(selection: str) -> list[str]:
+    """Return the entries of a selection, each once and without synonyms."""
+    typed = (GROUP_SYNONYMS.get(name, name) for name in map(str.strip, selection.split(",")))
+    return list(dict.fromkeys(name if name in GROUP_NAMES else KIND_SYNONYMS.get(name, name) for name in typed))
 
 
 def _without_catastrophic(selection: str) -> tuple[str, bool]:
@@ -194,7 +213,8 @@ def episodes_of_missing(
 ) -> list[Fault]:
     """Return an episode for each of these kinds that the faults lack. A run must inject each kind that is named."""
     drawn = {fault.kind for fault in faults if fault.begin_us < timing.end_us}
-    swarms = [Swarm.of_all(rng, timing, (registry.TIMED,), (kind,)) for kind in kinds if kind not in drawn]
+    wanted = (members_of(name, kinds_of(timing.side)) for name in kinds)
+    swarms = [Swarm.of_all(rng, timing, (registry.TIMED,), members) for members in wanted if drawn.isdisjoint(members)]
     return [fault for swarm in swarms for fault in swarm.scattered(1)]
 
 

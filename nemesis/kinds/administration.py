@@ -11,10 +11,9 @@ from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC,
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.recorder import SkipReason
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, Nodes, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, start_again
 
 #: The topics that generated schedules create and delete.
@@ -240,7 +239,7 @@ class MembershipKind(ProcessKind):
 
     plane = "administration"
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
         return node in cluster.brokers
 
     def skip_reason(self, injection: Injection) -> str | None:

@@ -21,8 +21,8 @@ That is all if the methods of `Cluster` and the existing fields are enough. Othe
 A new kind joins the default schedules, which changes the faults of existing seeds. `only_if_named = True` avoids that.
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, ClassVar, TypeVar
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Any, ClassVar, Protocol, TypeVar
 
 from fencepost.histories.fault_traits import TRAITS, Trait
 from fencepost.histories.modes import Mode
@@ -39,6 +39,19 @@ CLIENT_PLANES = ("protocol", "dependency")
 
 #: A directed link: source, destination.
 Link = tuple[int, int]
+
+
+class Nodes(Protocol):
+    """The ids of a cluster's nodes by their type, before or during a run."""
+
+    @property
+    def brokers(self) -> Collection[int]: ...
+    @property
+    def controllers(self) -> Collection[int]: ...
+    @property
+    def zookeepers(self) -> Collection[int]: ...
+    @property
+    def client_ids(self) -> Collection[int]: ...
 
 
 class Injection:
@@ -205,8 +218,8 @@ class Kind:
         """Return why a fault of this kind cannot begin at this trigger (None: at a fixed time), or None."""
         return None
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """Return whether a fault on a rack includes this server."""
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
+        """Return whether the kind can hit this node. A fault on a rack leaves the others out."""
         return True
 
     def inject(self, injection: Injection) -> None:

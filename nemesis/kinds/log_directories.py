@@ -4,11 +4,10 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from fencepost.histories.recorder import SkipReason
-from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.disk import FAILING, repair
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, Nodes, kind
 from fencepost.nemesis.kinds.process import DOWN, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
 
@@ -51,7 +50,7 @@ class LogDirectoryFailure(Kind):
         both = "directory" in fields and "partition" in fields
         return "directory and partition both choose the log directory; keep one of them" if both else None
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
         return node in cluster.brokers
 
     def inject(self, injection: Injection) -> None:

@@ -3,10 +3,9 @@
 from typing import Any
 
 from fencepost.histories.recorder import SkipReason
-from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, Nodes, kind
 
 _HELD = "left out of the migration"
 _NO_MIGRATION = "nobody migrates this cluster"
@@ -53,7 +52,7 @@ class ForgetBroker(Kind):
     modes = ("migration",)
     description = "the operator of the migration forgot {nodes}"
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
         return node in cluster.brokers
 
     def inject(self, injection: Injection) -> None:

@@ -12,10 +12,9 @@ from typing import Any, ClassVar
 
 from fencepost.histories.recorder import SkipReason
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, Nodes, kind
 
 #: `add-controller` does not grow a cluster beyond this size.
 MOST_CONTROLLERS = 7
@@ -29,7 +28,7 @@ class VotersKind(Kind):
     modes = ("kraft",)
     only_if_named = True
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
         return node in cluster.controllers
 
 

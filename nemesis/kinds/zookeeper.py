@@ -3,10 +3,9 @@
 from typing import Any
 
 from fencepost.histories.recorder import SkipReason
-from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, Nodes, kind
 from fencepost.nemesis.kinds.process import ProcessKind
 
 _SLOW_CONTROLLER = "slow controller"
@@ -23,8 +22,8 @@ class ExpireSession(ProcessKind):
     description = "the ZooKeeper session of {nodes} was ended"
     modes = ("zk",)
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
-        return node in cluster.brokers
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
+        return node not in cluster.zookeepers
 
     def skip_reason(self, injection: Injection) -> str | None:
         """End the node's session, or return why that failed. Only the attempt shows whether it has one."""
@@ -44,9 +43,9 @@ class SlowController(ProcessKind):
     needs = ("delay_us",)
     heal_rank = 3
 
-    def applies_to(self, cluster: Cluster, node: int) -> bool:
+    def applies_to(self, cluster: Nodes, node: int) -> bool:
         """Return whether the node runs a controller. In ZooKeeper mode every broker does."""
-        return node in (cluster.controllers or cluster.brokers)
+        return node in cluster.controllers or (bool(cluster.zookeepers) and node in cluster.brokers)
 
     def skip_reason(self, injection: Injection) -> str | None:
         """Slow the node's controller down, or return why that failed. Only the attempt shows whether it has one."""

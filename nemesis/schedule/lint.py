@@ -16,15 +16,13 @@ from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.kinds.administration import CREATED_PARTITIONS, MembershipKind
-from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.kinds.administration import CREATED_PARTITIONS
 from fencepost.nemesis.kinds.process import ProcessKind
-from fencepost.nemesis.kinds.voters import VotersKind
-from fencepost.nemesis.kinds.zookeeper import SlowController
 from fencepost.nemesis.schedule.validation import Topology, targets_of
 
 #: The name of the metadata log in each mode.
 _METADATA_LOGS = {"kraft": "__cluster_metadata-0", "zk": "zookeeper-log"}
+_TYPES = ("brokers", "controllers", "zookeepers", "clients")
 
 
 def check_hand_written(
@@ -112,10 +110,9 @@ def _wrong_node_type(fault: Fault, topology: Topology) -> str | None:
         return f"target: clients have no disk; {kind.name} needs a server, such as a broker"
     if groups and fault.remains and groups <= {"clients"}:
         return "target: clients cannot have a fault that remains; use a server, such as a broker"
-    if groups and isinstance(kind, MembershipKind | SlowController | LogDirectoryFailure) and "brokers" not in groups:
-        return f"target: {kind.name} needs a broker, not one of the {' or '.join(sorted(groups))}"
-    if groups and isinstance(kind, VotersKind) and "controllers" not in groups:
-        return f"target: {kind.name} needs a controller, not one of the {' or '.join(sorted(groups))}"
+    hit = [name for name in _TYPES if any(kind.applies_to(topology, node) for node in getattr(topology, name))]
+    if groups and hit and groups.isdisjoint(hit):
+        return f"target: {kind.name} needs a {hit[0].removesuffix('s')}, not one of the {' or '.join(sorted(groups))}"
     return None
 
 
@@ -124,11 +121,7 @@ def _groups_of(fault: Fault, topology: Topology) -> set[str]:
     role = str(fault.target["role"])
     if role in ("node", "rack"):
         nodes = {fault.target["id"]} if role == "node" else set(topology.racks[fault.target["rack"]])
-        return {
-            name
-            for name in ("controllers", "brokers", "zookeepers", "clients")
-            if nodes.intersection(getattr(topology, name))
-        }
+        return {name for name in _TYPES if nodes.intersection(getattr(topology, name))}
     if role.startswith("zookeeper"):
         return {"zookeepers"}
     if role in ("controller", "active-controller", "standby-controller"):

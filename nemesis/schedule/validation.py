@@ -47,6 +47,11 @@ class Topology:
     log_directories: int = 1
     steps: int = 0
 
+    @property
+    def client_ids(self) -> tuple[int, ...]:
+        """The clients, under the name that a running cluster has for them."""
+        return self.clients
+
     def nodes_with(self, faults: Sequence[Fault]) -> dict[str, tuple[int, ...]]:
         """Return the ids of each type of node, including the brokers and controllers that these faults add."""
         groups = {

@@ -26,6 +26,7 @@ from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, O
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
@@ -186,7 +187,7 @@ class RequestedFaults(BaseChecker):
         errors = [
             _UNANSWERED if fault in self._operator.unconfirmed else fault.error
             for fault in self._faults
-            if fault.f == kind
+            if is_meant_by(kind, fault.f)
         ]
         claim.confirm(errors.count(None))
         if None not in errors:

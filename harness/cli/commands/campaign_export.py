@@ -5,7 +5,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.broken_rules_output import broken_data
 from fencepost.harness.cli.commands.campaign_output import _MOST_VALID_CASES, coverable, replay_of
 from fencepost.harness.cli.commands.flaw_output import flaw_rows
@@ -24,13 +23,6 @@ from fencepost.harness.search.untested import untested
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.histories.text.plurals import count
-
-#: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
-_RUN_OPTIONS = (
-    "plugins",
-    *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
-    *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
-)
 
 
 def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
@@ -96,6 +88,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "stopped": campaign.stopped,
         "interrupted": campaign.interrupted,
         "workers_died": campaign.deaths,
+        "retried": campaign.retried,
         "summary": None if campaign.summary is None else str(campaign.summary),
         "page": None if campaign.page is None else str(campaign.page),
         "unstored": campaign.unstored,

@@ -59,7 +59,7 @@ from fencepost.nemesis.generators.selection import ALL
 _RUN_OPTIONS = (
     "plugins",
     *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
-    *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
+    *("duration", "fault", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
 )
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
@@ -101,7 +101,11 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
 
 
 def print_campaign(
-    campaign: Campaign, verbose: bool = False, warnings: Sequence[str] = (), shrunk: Mapping[str, Shrunk] | None = None
+    campaign: Campaign,
+    verbose: bool = False,
+    warnings: Sequence[str] = (),
+    shrunk: Mapping[str, Shrunk] | None = None,
+    has_written_faults: bool = False,
 ) -> None:
     """Print the verdict, the failures, the details, and what to try next.
 
@@ -114,6 +118,9 @@ def print_campaign(
     add_verdict(screen, campaign, smallest, notes, warnings)
     if (sweep := grid_of(campaign)) is not None:
         screen.listed("sweep", sweep.lines(), Rank.ALWAYS)
+    if has_written_faults:
+        screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
+        output.add_written_notes(screen, campaign.config.spec)
     with screen.verbose_if(campaign.verdict == "invalid"):
         screen.listed(
             "checked",
@@ -229,7 +236,8 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
     if campaign.page is not None:
         screen.path("page", campaign.page)
     if campaign.deaths:
-        screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
+        again = f", and tried {joined(campaign.retried[:MAX_SEEDS])} again" if campaign.retried else ""
+        screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over{again}", style="yellow")
     if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
         is_as_asked = campaign.config.until_failure and bool(campaign.found()) and not campaign.interrupted
         words = (

@@ -111,7 +111,9 @@ def campaign(options: CampaignOptions) -> int:
         if options.as_json:
             campaign_export.print_json(done, shrunk)
         else:
-            campaign_output.print_campaign(done, options.verbose, run_options.caveats, shrunk)
+            campaign_output.print_campaign(
+                done, options.verbose, run_options.caveats, shrunk, run_options.has_written_faults
+            )
     # `unstored` says why a run could not be written to disk.
     output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
     minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}

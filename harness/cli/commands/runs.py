@@ -37,7 +37,7 @@ _RUN_APPLICATION = Option(
 
 @click.command(
     cls=GroupedCommand,
-    first=("mode", "seed", "schedule", "bug"),
+    first=("mode", "fault", "schedule", "bug"),
     short_help="Simulate one cluster under one schedule of faults.",
 )
 @declared(shared.SEED, *shared.SIMULATED_RUN)
@@ -47,6 +47,7 @@ def run(options: SimulationOptions) -> int:
 
     \b
     fencepost run --seed 7
+    fencepost run --fault "pause active-controller for 20s"
     fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
     """
     from fencepost.harness.cli.run_spec import build_spec
@@ -58,6 +59,7 @@ def run(options: SimulationOptions) -> int:
 
 def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+    from fencepost.harness.results.analysis.fault_effects import fault_effects
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run as runs
     from fencepost.harness.results.runs import run_report
@@ -85,6 +87,8 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
         "run_directory": None,
         "unstored": None,
     }
+    effects = fault_effects(result.header, result.events, result.spec.duration_us)
+    data["fault_effects"] = [effect._asdict() for effect in effects]
     try:
         data["run_directory"] = str(run_report.store_run(result, options.store, not_modelled))
         data["replay"] = output.replay_line(data["run_directory"], plugins=spec.plugins)
@@ -95,7 +99,8 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     if options.as_json:
         output.print_json(data)
     else:
-        output.print_run(result, data, options.verbose, cluster, run_options.caveats)
+        shown = effects if run_options.has_written_faults else None
+        output.print_run(result, data, options.verbose, cluster, run_options.caveats, effects=shown)
     output.warn_unstored([data["unstored"]])
     notes = run_options.all_notes(cluster)
     write_junit(

@@ -22,6 +22,7 @@ from fencepost.histories.text.durations import clock, duration, rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.histories.transaction_steps import Pause, Send, TransactionStep, step_to_data
 from fencepost.histories.workload import Op
+from fencepost.nemesis.core.fault_lines import fault_line
 from fencepost.nemesis.core.faults import Fault
 
 #: How many operations are listed.
@@ -87,7 +88,10 @@ def failures_of(shrunk: Mapping[str, Shrunk]) -> dict[str, FailureSummary]:
 
 def _fault_lines(shrunk: Shrunk) -> list[str]:
     faults = shrunk.result.spec.schedule
-    return [f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}" for fault in faults]
+    return [
+        fault_line(fault.to_data()) or f"{_when(fault)}: {scheduled_fault_words(fault, faults)}{_trigger(fault)}"
+        for fault in faults
+    ]
 
 
 def _add_size(shrunk: Shrunk, screen: Screen) -> None:

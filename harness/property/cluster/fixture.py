@@ -308,8 +308,8 @@ class ClusterUnderTest:
     ) -> ClusterRun:
         """Run the cluster and check its history.
 
-        faults: `Fault`s, or dicts as in schedule files; None generates them from the seed. The verdict is `unknown` if
-        a hand-written fault cannot be injected.
+        faults: lines such as "pause active-controller for 5s", `Fault`s, or dicts as in schedule files; None generates
+        them from the seed. The verdict is `unknown` if a hand-written fault cannot be injected.
         workload: the clients' operations, as in schedule files; topic creation and final reads are added. None
         generates them, and so does a name of `--workload`, such as "transactions" or a plugin's workload.
         seed, shape: override the marker's values.

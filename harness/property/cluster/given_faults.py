@@ -13,6 +13,7 @@ from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.faults import as_written, expanded
+from fencepost.harness.simulation.schedules.line_times import ready_at
 from fencepost.harness.simulation.schedules.schedule_file import (
     asked,
     check_field_names,
@@ -28,7 +29,7 @@ from fencepost.nemesis.core.faults import Fault, as_requested
 from fencepost.nemesis.schedule.reading import parse_fault, references
 
 #: A list of faults, or the object of a schedule file.
-Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]
+Faults = Iterable[Fault | Mapping[str, Any] | str] | Mapping[str, Any]
 
 
 def read_faults(faults: Faults, spec: RunSpec, where: str) -> list[dict[str, Any]]:
@@ -45,7 +46,9 @@ def read_faults(faults: Faults, spec: RunSpec, where: str) -> list[dict[str, Any
         faults = faults["faults"]
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
-    schedule: list[dict[str, Any]] = read_schedule([_plain(*placed) for placed in enumerate(faults)], where)
+    schedule: list[dict[str, Any]] = read_schedule(
+        [_plain(*placed) for placed in enumerate(faults)], where, ready_at(spec.profile)
+    )
     return asked(expanded(schedule, spec.plugins, partial(plugin_info, spec), where), where)
 
 

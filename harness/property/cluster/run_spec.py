@@ -1,6 +1,6 @@
 """Turns the arguments of `cluster.run` into a spec. They override the marker, which overrides a strategy's choice."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -16,6 +16,7 @@ from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.simulation.operations.reading import read_written
 from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
+from fencepost.harness.simulation.schedules.line_times import long_enough
 from fencepost.harness.simulation.spec import (
     SHARE,
     TIERED,
@@ -60,7 +61,12 @@ def spec_of_run(
 ) -> RunSpec:
     """Return the spec with these faults and operations; None generates them from the seed. Raises InputError."""
     settings = _with_arguments(marked, shape, properties, where)
+    if isinstance(faults, str | Iterator):
+        faults = [faults] if isinstance(faults, str) else list(faults)
     spec = settings.spec if faults is None else replace(settings.spec, faults=read_faults(faults, settings.spec, where))
+    if faults is not None:
+        written = faults["faults"] if isinstance(faults, Mapping) else faults
+        spec = long_enough(spec, written, "duration" in settings.given, where)
     cluster = faults.cluster if isinstance(faults, GeneratedFaults) else context.generated
     if isinstance(workload, Iterable) and not isinstance(workload, str | Mapping):
         workload = list(workload)

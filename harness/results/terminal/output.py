@@ -18,6 +18,7 @@ from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import checked_words
+from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
 from fencepost.harness.results.analysis.outages.totals import outage_lines
 from fencepost.harness.results.analysis.skips import skip_line
 from fencepost.harness.results.terminal import guarantees
@@ -37,10 +38,12 @@ from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, p
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
+from fencepost.model.configuration.effective import SHORTENED
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
     from fencepost.harness.results.runs.result import RunResult
+    from fencepost.harness.simulation.spec import RunSpec
 
 
 def warn_unstored(lines: Iterable[str | None]) -> None:
@@ -69,14 +72,19 @@ def print_run(
     cluster: "ClusterUnderTest | None" = None,
     warnings: Iterable[str] = (),
     setup: Screen | None = None,
+    effects: Sequence[FaultEffect] | None = None,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
     warnings: about the user's settings that had no effect.
     setup: has the rows about a real cluster.
+    effects: if the user has written the faults, what they did.
     """
     screen, verdict = Screen(verbose=verbose), data["verdict"]
     add_verdict(screen, data)
+    if effects is not None:
+        screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
+        add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     with screen.verbose_if(verdict == "invalid"):
@@ -91,6 +99,14 @@ def print_run(
     add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))
     guarantees.add_rule_table(screen, result.claims)
     screen.show(verdict)
+
+
+def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
+    """Add what may surprise the author of a schedule: an ambiguous target, and timeouts that are scaled."""
+    screen.listed("hint", target_hints(spec.schedule))
+    if spec.profile in ("campaign", SHORTENED):
+        scaled = "timeouts are a tenth of Kafka's, but your faults' times are not scaled"
+        screen.listed("note", [f"{scaled}; --profile kafka-defaults has Kafka's own"])
 
 
 def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:

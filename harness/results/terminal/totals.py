@@ -10,17 +10,10 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, reason_words
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_families import FAMILIES, family_of
 from fencepost.histories.text.plurals import count
 
-#: A fault counts for the first family of which it has a trait.
-_FAMILIES = {
-    "crash": Trait.KILLS_PROCESS,
-    "pause": Trait.PAUSES_PROCESS,
-    "partition": Trait.CUTS_LINKS | Trait.SPLITS_CLUSTER,
-    "delay": Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.DELAYS_FSYNC,
-}
-_OTHER = "other"
+_OTHER, _TIME = "other", "time"
 _NOUNS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS: "commit"}
 
 
@@ -28,9 +21,17 @@ def fault_lines(injected: Mapping[str, int]) -> list[str]:
     """Return a line that counts the injected crashes, pauses, partitions and delays, or none without faults."""
     families: Counter[str] = Counter()
     for kind, number in injected.items():
-        families[next((name for name, traits in _FAMILIES.items() if has_trait(kind, traits)), _OTHER)] += number
-    words = [count(families[name], name) for name in (*_FAMILIES, _OTHER) if families[name]]
+        families[family_of(kind) or _OTHER] += number
+    words = [count(families[name], name) for name in (*FAMILIES, _OTHER) if families[name]]
     return [", ".join(words)] if words else []
+
+
+def hit_lines(by_kind: Mapping[str, Mapping[str, int]]) -> list[str]:
+    """Return a line for each kind of fault, with how often it hit a node in each role."""
+    return [
+        f"{kind} hit: {', '.join(f'{role} {count(number, _TIME)}' for role, number in by_role.items())}"
+        for kind, by_role in by_kind.items()
+    ]
 
 
 def loss_lines(claims: Sequence[Claim]) -> list[str]:

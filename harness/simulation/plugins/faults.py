@@ -8,6 +8,7 @@ from typing import Any
 from fencepost.harness.simulation.plugins.parts import PartKind, RunInfo
 from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, running
 from fencepost.histories.errors import InputError, PluginError
+from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.fault_lines import UNTIL_HEALED, typed_fault
 from fencepost.nemesis.core.faults import Fault, later, schedule_data
 from fencepost.nemesis.core.fields import FaultError
@@ -98,7 +99,7 @@ def expanded(schedule: Any, plugins: Sequence[Plugin], info_of: InfoOf, where: s
             faults.append(data)
             continue
         # A line and a `Fault` get one of these durations if the user has given none.
-        if written.get("duration") == UNTIL_HEALED or data.get("duration_us") == 0:
+        if data.get("duration_us") in (0, read_duration(UNTIL_HEALED)):
             del data["duration_us"]
         if data.keys() != {"kind", "at_us"} or type(data["at_us"]) is not int:
             raise InputError(f'{where}: fault {index}: {name} is a plugin\'s fault; give it "at", and nothing else')

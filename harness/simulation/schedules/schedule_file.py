@@ -1,5 +1,6 @@
 """Read what `--schedule` names: a hand-written file, an example in the folder `examples`, or a stored run.
 
+A fault is an object, or a line such as "pause active-controller for 20s".
 A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The object may also have a
 `workload` and its `duration`, so that the run does not depend on what a seed generates. Short forms such as `"at":
 "2s"` are converted to the *stored form*, `"at_us": 2000000`. That is the form of `spec.json`, the file with the whole
@@ -16,6 +17,7 @@ These JSON fields show where the data comes from:
 - `target`, at the top level, marks the spec of a run on real servers. Only its faults are used.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -39,6 +41,7 @@ from fencepost.histories.text.suggestions import nearest
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.properties_file import Property
+from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, as_requested
 from fencepost.nemesis.core.spellings import stored_form, stored_times
 
@@ -82,11 +85,14 @@ class GivenSchedule(NamedTuple):
             raise InputError(f"{self.source}: {why}; take out {' and '.join(unused)}")
 
 
-def given_schedule(given: Path, takes_steps: bool = False, spec: RunSpec | None = None) -> GivenSchedule:
+def given_schedule(
+    given: Path, takes_steps: bool = False, spec: RunSpec | None = None, lines: Sequence[str] = (), ready: str = "0s"
+) -> GivenSchedule:
     """Read the value of `--schedule`. A file wins over an example of the same name. Raises InputError.
 
     takes_steps: the command can run a procedure.
     spec: has the plugins whose faults and targets the schedule may name.
+    lines: further faults. ready: when a fault begins that is a line without a time.
     """
     known = examples() | (procedures() if takes_steps else {})
     if not given.exists() and str(given) not in known:
@@ -102,13 +108,22 @@ def given_schedule(given: Path, takes_steps: bool = False, spec: RunSpec | None 
         data.setdefault("faults", [])
     if isinstance(data, dict) and "workload" in data and "faults" not in data:
         raise InputError(f"{source}: it has no list `faults`; add one, or give the file to --workload to generate them")
-    stored = read_schedule(data, source)
+    if lines and is_spec(data):
+        raise InputError(f"--fault: {source} is a stored run, which has its own faults; leave one of them out")
+    if lines and isinstance(faults := data.get("faults") if isinstance(data, dict) else data, list):
+        faults += lines
+    return schedule_of(data, source, spec, ready)._replace(is_example=not given.exists())
+
+
+def schedule_of(data: Any, source: str, spec: RunSpec | None = None, ready: str = "0s") -> GivenSchedule:
+    """Read the content of a schedule file, with the arguments of `given_schedule`. Raises InputError."""
+    stored = read_schedule(data, source, ready)
     if spec is not None:
         spec = replace(spec, mode=mode_for(data, None, source)) if own_mode(data) else spec
         stored = expanded(stored, spec.plugins, partial(plugin_info, spec), source)
     if not is_spec(data):
         stored = asked(stored, source)
-    return GivenSchedule(data, source, check_faults(stored, source), stored, not given.exists())
+    return GivenSchedule(data, source, check_faults(stored, source), stored, False)
 
 
 def examples() -> dict[str, Path]:
@@ -121,15 +136,21 @@ def procedures() -> dict[str, Path]:
     return {path.stem: path for path in sorted(_EXAMPLES.with_name("procedures").glob("*.json"))}
 
 
-def read_schedule(data: Any, where: str) -> Any:
+def read_schedule(data: Any, where: str, ready: str = "0s") -> Any:
     """Return the faults in the form of `spec.json`. Data that is not a schedule is returned for the caller to refuse.
 
+    ready: when a fault begins that is a line without a time.
     Raises InputError, which names the fault and the field.
     """
-    faults = data["faults"] if isinstance(data, dict) and isinstance(data.get("faults"), list) else data
-    if not isinstance(faults, list):
+    if not isinstance(faults := written_faults(data), list):
         return faults
-    return [stored_form(fault, f"{where}: fault {index}") for index, fault in enumerate(faults)]
+    written = (typed_fault(fault, ready) if isinstance(fault, str) else fault for fault in faults)
+    return [stored_form(fault, f"{where}: fault {index}") for index, fault in enumerate(written)]
+
+
+def written_faults(data: Any) -> Any:
+    """Return the list of faults in a schedule file's content, as they are written."""
+    return data["faults"] if isinstance(data, dict) and isinstance(data.get("faults"), list) else data
 
 
 def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:

@@ -118,7 +118,7 @@ def test_a_dead_worker_makes_its_seed_unknown(config):
     assert campaign.verdict == "unknown"
     assert campaign.outcomes[5].reason == "its worker process died (killed by SIGKILL)"
     assert campaign.outcomes[6].verdict == "valid"
-    assert campaign.deaths == 1
+    assert campaign.deaths == 2
 
 
 def test_ctrl_c_keeps_the_results_so_far(config, monkeypatch):
@@ -133,10 +133,10 @@ def test_ctrl_c_keeps_the_results_so_far(config, monkeypatch):
 def test_repeated_worker_deaths_keep_the_results_so_far(config, monkeypatch):
     monkeypatch.setattr(campaigns, "run_case", pool_tasks.dying_seed)
     campaign = run_campaign(replace(config, seeds=100, jobs=1), quiet)
-    assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid"] * 2 + ["unknown"] * 4
+    assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid"] * 2 + ["unknown"] * 2
     assert (campaign.verdict, campaign.interrupted) == ("unknown", True)
     assert campaign.stopped.startswith("5 worker processes died in a row")
-    assert len(read_json(campaign.summary)["seeds"]) == 6
+    assert len(read_json(campaign.summary)["seeds"]) == 4
 
 
 def test_a_failure_that_cannot_be_shrunk_costs_no_report(config):
@@ -225,6 +225,7 @@ def test_the_text_of_a_campaign(config, capsys):
     text = capsys.readouterr().out
     assert text.splitlines() == [
         "INVALID: 3 of 20 runs broke a rule (ElectionSafety and WeakIsr).",
+        "  harm     ElectionSafety in 2 runs, such as seed 7; LogMatching in 3 runs, such as seed 7",
         "  ElectionSafety at 1.500 s: seed 7 is bad",
         "  because  broker 1 was paused",
         "  replay   fencepost replay store/kraft-7",
@@ -236,7 +237,8 @@ def test_the_text_of_a_campaign(config, capsys):
         "  replay   fencepost replay store/kraft-21",
         "  unknown  seed 5: its worker process died (killed by SIGKILL)",
         "  replay   fencepost run --mode kraft --seed 5",
-        "1 worker died; new ones took over",
+        "2 workers died; new ones took over, and tried seed 5 again",
+        "To continue, repeat the command with --resume.",
     ]
     campaign_output.print_campaign(campaign, verbose=True)
     text = " ".join(capsys.readouterr().out.split())
