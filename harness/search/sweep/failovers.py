@@ -231,15 +231,16 @@ def run_around(failover: Failover, given: RunSpec, until_us: int, heal_us: int) 
     until_us: the clients work until then. heal_us: all faults end.
     """
     times, spec = SweepTimes.of(given), replace(given, draws_cluster=False, duration_us=heal_us)
+    spares = 1 if failover is _REASSIGNMENT else 0
     if given.draws_cluster:  # The user has not described the cluster, so it is as small as the failover allows.
-        shape = replace(spec.shape, brokers=spec.shape.brokers + (failover is _REASSIGNMENT))
+        shape = replace(spec.shape, brokers=spec.shape.brokers + spares)
         spec = replace(spec, shape=shape, properties={"offsets.topic.num.partitions": "1", **spec.properties})
     cause = [replace(fault, draws=place) for place, fault in enumerate(failover.cause(spec, times))]
     spec = with_required_quorum(spec.with_schedule(cause))
     if spec.workload is not None or spec.workload_kind:
         return spec
     spec = replace(spec, shape=replace(spec.shape, clients=len(_CLIENTS)))
-    replicas = _replicas(spec, spares=failover is _REASSIGNMENT)
+    replicas = _replicas(spec, spares)
     operations = [*_preparations(spec, times, replicas), *_load(spec, times, until_us), *_closing_tests(spec)]
     operations = with_final_reads(
         operations, len(_CLIENTS), phases(spec.mode, spec.duration_us, config_of(spec), spec.shape)

@@ -62,7 +62,10 @@ class TracedFailover(NamedTuple):
 
 
 class _Occurrence(NamedTuple):
-    """message: its type, or the point of an fsync. after: what the node has observed in the same instant."""
+    """A message that was sent, or either end of an fsync.
+
+    message: its type, or the point of the fsync. after: what the node has observed in the same instant.
+    """
 
     time_us: int
     node: int
