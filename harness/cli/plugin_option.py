@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.simulation.line_times import ready_at
 from fencepost.harness.simulation.own_workload import with_workload_file
 from fencepost.harness.simulation.plugin_use import check_plugins, is_unused, unused_parts
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in, other_code
-from fencepost.harness.simulation.schedules.line_times import ready_at
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, given_schedule, schedule_of
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.histories.errors import InputError

@@ -23,12 +23,12 @@ from fencepost.harness.cli.option_effects import bug_notes, check_effects
 from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
 from fencepost.harness.cli.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.simulation.line_times import long_enough
 from fencepost.harness.simulation.own_workload import with_own_operations, with_workload_file
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.procedures.faults import kinds_around_steps
 from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.release_defaults import with_release_timeouts
-from fencepost.harness.simulation.schedules.line_times import long_enough
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     Simulation,

@@ -8,11 +8,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from fencepost.harness.simulation.line_times import ready_at
 from fencepost.harness.simulation.operations.reading import read_operations
 from fencepost.harness.simulation.own_workload import with_own_operations
 from fencepost.harness.simulation.plugins.faults import expanded
 from fencepost.harness.simulation.procedures.validation import all_settings, check_procedure
-from fencepost.harness.simulation.schedules.line_times import ready_at
 from fencepost.harness.simulation.spec import (
     MIN_DURATION_US,
     ON_ZOOKEEPER,

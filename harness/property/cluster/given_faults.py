@@ -11,9 +11,9 @@ from typing import Any
 
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
+from fencepost.harness.simulation.line_times import ready_at
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.faults import as_written, expanded
-from fencepost.harness.simulation.schedules.line_times import ready_at
 from fencepost.harness.simulation.schedules.schedule_file import (
     asked,
     check_field_names,
