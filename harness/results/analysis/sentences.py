@@ -30,6 +30,7 @@ _SENTENCES = {
     "node-started": "{who} started",
     "node-stopped": "{who} stopped ({how})",
     "node exited": "{who} exited by itself (exit code {exit_code})",
+    "change-decided": "a plugin's change on {who} answered differently from Kafka",
     "node-paused": "{who} was paused",
     "node-resumed": "{who} resumed after a pause",
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
