@@ -62,6 +62,7 @@ class Hosts:
         #: What the name of all controllers resolves to. Running nodes see its changes.
         self._controllers: list[int] = []
         self._copies: dict[int, dict[str, DurableFile]] = {}
+        self._has_lost_log = False
         self._first = first_settings(procedure, mode, cluster.shape, cluster.config.quorum_dynamic)
         for node_id, settings in self._first.items():
             node = self._install(node_id, settings)
@@ -110,13 +111,17 @@ class Hosts:
     def _note_abandoned_log(self, had_log: bool) -> None:
         cluster = self.cluster
         is_on_zookeeper = isinstance(cluster, MixedCluster) and not cluster.is_claimed_by_quorum
-        if is_on_zookeeper and had_log and not self._has_quorum_log():
+        # If the quorum still had its claim then, the log is abandoned only once a step has deleted /controller.
+        self._has_lost_log = (had_log or self._has_lost_log) and not self._has_quorum_log()
+        if is_on_zookeeper and self._has_lost_log:
+            self._has_lost_log = False
             cluster.recorder.fault(cluster.now_us, "metadata-log-abandoned", None, None)
 
     def configure(self, node_id: int, changes: Changes) -> None:
         """Edit a host's file."""
         former = self.nodes[node_id]
         self._install(node_id, former.settings.changed(changes)).formats_itself = former.formats_itself
+        self._note_abandoned_log(had_log=False)
         self._update_roles()
 
     def wipe(self, node_id: int, files: Files) -> None:

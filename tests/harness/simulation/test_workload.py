@@ -44,6 +44,7 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         "delete-records",
         "list-groups",
         "unregister-broker",
+        "update-feature",
         "add-controller",
         "remove-controller",
         "alter-client",
