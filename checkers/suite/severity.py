@@ -27,5 +27,6 @@ def severity_rank(name: str, checker: str) -> tuple[bool, int]:
     rule = find_rule(name, checker)
     claims = (one.other_claims.get(rule, one.claim) for one in CHECKERS if rule is not None and rule in one.rules)
     claim = next(claims, None)
-    position = _WORST.index(claim) if claim in _WORST else len(_WORST) + (claim is ClaimKind.RECOVERY)
+    order = (*_WORST, None, ClaimKind.RECOVERY)
+    position = order.index(claim if claim in order else None)
     return kind_of(name, checker) is MECHANISM, position

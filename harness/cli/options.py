@@ -298,7 +298,9 @@ STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Fail also for losses 
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
 JUNIT = Option("--junit", PATH, "Also write the verdicts as JUnit XML.", metavar="FILE", callback=_checked_junit)
-VERBOSE = Option("--verbose", FLAG, "Print every step, violation, loss by design, generated setting and skipped fault.")
+VERBOSE = Option(
+    "--verbose", FLAG, "Print every remark, violation, loss by design, generated setting and skipped fault."
+)
 JSON = Option("--json as_json", FLAG, "Print JSON instead of text.")
 VERDICT = (STRICT, STORE, JUNIT, VERBOSE, JSON)
 

@@ -275,7 +275,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicationControlManager.changePartitionReassignment and maybeCompleteReassignment of 4.4",
         ("ReassignmentEnds",),
         (AwaitsRemovedAdditions,),
-        also=("ReassignmentTakesEffect", "AcceptedOperationEnds"),
+        also=("ReassignmentTakesEffect",),
         releases=Affected(first="4.3", seen=("4.4.0",)),
         condition=Condition.REPLICAS,
         harm="a running reassignment that is changed to drop a new replica never ends",

@@ -21,7 +21,7 @@ def is_run_on_real_brokers(command: str) -> bool:
     if words[0] == "pytest":
         return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
-    return f'"{name}": ' in _REAL_RUNS.read_text()
+    return any(form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"'))
 
 
 def test_the_page_lists_confirmed_flaws() -> None:

@@ -12,8 +12,7 @@ from fencepost.checkers.kafka.client_library.giving_up import error_kind
 from fencepost.checkers.policy.causes import DELAYED_END
 from fencepost.harness.application.client.waste import Waste
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DriverError
 
@@ -70,24 +69,19 @@ class Sightings:
         }
 
     def add_rows(self, screen: Screen, has_failed: bool) -> None:
-        """Print the first fatal error, request storm and busy loop, and the others if there is room.
+        """Print the fatal errors, request storms and busy loops.
 
-        has_failed: the test has found a violation. Fatal errors are then shown only with --verbose, which leaves more
-            of the screen for that violation.
+        has_failed: the test has found a violation. Fatal errors are then shown only with --verbose.
         """
         if self._flawed:
-            screen.caveats("by design", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])
+            screen.listed("by design", [f"KAFKA-17754, a flaw of the protocol{_where(self._flawed)}"])
         sorts: dict[str, list[str]] = {}
         for episode, runs in self._waste.values():
             sorts.setdefault("storm" if episode.request else "busy", []).append(episode.words + _where(runs))
         for (role, _), (message, runs) in self._fatal.items():
             sorts.setdefault("fatal", []).append(f"{role}: {message}{_where(runs)}")
         for label, lines in sorts.items():
-            is_minor = has_failed and label == "fatal"
-            if not is_minor:
-                screen.caveats(label, [lines.pop(0)])
-            for line in lines:
-                screen.listed(label, [line], Rank.VERBOSE if is_minor else Rank.IMPORTANT)
+            screen.listed(label, lines, Shown.VERBOSE if has_failed and label == "fatal" else Shown.ALWAYS)
 
 
 def _where(runs: Sequence[str]) -> str:

@@ -22,8 +22,7 @@ from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.order import in_turns
 from fencepost.harness.application.sweep.search import require_matches
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.search import cases as subjects
 from fencepost.harness.search.cases import Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
@@ -130,19 +129,19 @@ def cases_data(grid: Grid) -> list[dict[str, Any]]:
 def add_sweep(screen: Screen, grid: Grid) -> None:
     """Print the totals of a library's sweep, and for each broken rule the option that repeats its first case."""
     if not grid.cells:
-        screen.listed("sweep", ["none; --sweep fails each request in each way"], Rank.HINT)
+        screen.listed("sweep", ["none; --sweep fails each request in each way"])
         return
     screen.listed("sweep", [f"{count(len(grid.cells), 'case')}: {grid.totals_words()}"])
-    screen.listed("sweep", [f"not applicable: {limit}" for limit in grid.limits], Rank.NOTE)
+    screen.listed("sweep", [f"not applicable: {limit}" for limit in grid.limits])
     if left := Counter(cell.case.row.service for cell in grid.having(State.NOT_RUN)):
         shares = ", ".join(f"{number} {role}" for role, number in left.items())
-        screen.caveats("not run", [f"the least likely cases ({shares}); --case '*' runs all"])
+        screen.listed("not run", [f"the least likely cases ({shares}); --case '*' runs all"])
     failed: dict[str | None, list[str]] = {}
     for cell in grid.having(State.FAILED):
         assert cell.outcome is not None
         failed.setdefault(cell.outcome.first_rule, []).append(cell.case.name)
     lines = [f"{rule} in {len(names)}: --case {names[0]}" for rule, names in failed.items()]
-    screen.listed("sweep", lines, Rank.SMALLEST_SCHEDULE)
+    screen.listed("sweep", lines)
     if missed := dict.fromkeys(cell.case.row.title for cell in grid.having(State.NOT_REACHED)):
-        screen.listed("sweep", [f"not reached: {', '.join(missed)}"], Rank.NOTE)
-    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Rank.VERBOSE)
+        screen.listed("sweep", [f"not reached: {', '.join(missed)}"])
+    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Shown.VERBOSE)

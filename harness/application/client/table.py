@@ -13,8 +13,7 @@ from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.histories.text.plurals import count
 
 HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked", "not-applicable"
@@ -96,26 +95,24 @@ class Table:
 
         With --verbose, print each guarantee.
         """
-        has_failed = any(row.violated for row in self.rows)
         if self._library is not None:
-            screen.listed("library", [f"{self._library['name']} {self._library['version']}"], Rank.OTHER_OUTCOMES)
+            screen.listed("library", [f"{self._library['name']} {self._library['version']}"])
         title_width = max(len(row.guarantee) for row in self.rows)
         rule_width = max(len(row.rule) for row in self.rows)
         for role, group in groupby(self.rows, lambda row: row.role):
             rows = list(group)
-            is_minor = has_failed or all(row.result == NOT_APPLICABLE for row in rows)
-            screen.listed(role, [_role_words(rows)], Rank.OTHER_OUTCOMES if is_minor else Rank.ALWAYS)
+            screen.listed(role, [_role_words(rows)])
             if screen.verbose:
                 for row in rows:
                     about = f"    {row.guarantee:<{title_width}}  {row.rule:<{rule_width}}  "
                     screen.heading(about, (row.words, _STYLES[row.result]), hang=6)
         by_class = groupby((method.rpartition(".") for method in self._uncalled), lambda parts: parts[0])
         lines = [f"{owner}: {', '.join(name for _, _, name in methods)}" for owner, methods in by_class]
-        screen.listed("not called", lines, Rank.VERBOSE)
+        screen.listed("not called", lines, Shown.VERBOSE)
         if self._documented:
-            screen.caveats("by design", [f"documented as fatal: {', '.join(self._documented)}"])
+            screen.listed("by design", [f"documented as fatal: {', '.join(self._documented)}"])
         if reasons := dict.fromkeys(row.reason for row in self.rows if row.reason):
-            screen.listed("note", [f"not applicable: {'; '.join(reasons)}"], Rank.NOTE)
+            screen.listed("note", [f"not applicable: {'; '.join(reasons)}"])
 
 
 def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:

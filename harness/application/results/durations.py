@@ -1,15 +1,13 @@
 """The rows that tell how much waiting `--skip-waits` has saved.
 
 With that option, the tested programs get a clock that jumps ahead while all of them are idle. It cannot jump while one
-waits for something real, such as a database; `real_rate_us` is that time. A row's `Rank` decides whether it is kept
-when the screen is short of room.
+waits for something real, such as a database; `real_rate_us` is that time.
 """
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.harness.application.deployment.run_records import Confirmation, Durations
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import rough_duration
@@ -31,7 +29,7 @@ def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
     lines = [f"{rough_duration(clock_us)} on the programs' clock, {rough_duration(real_us)} in real time"]
     if reason := max(skipped, key=lambda durations: durations.real_rate_us).reason:
         lines.append(f"{rough_duration(sum(durations.real_rate_us for durations in skipped))} not skipped: {reason}")
-    screen.listed("time", lines, Rank.CAVEAT if reason else Rank.NEXT_STEP)
+    screen.listed("time", lines)
     if passed := [durations for durations in skipped if durations.confirmation == Confirmation.PASSED]:
         broken = joined(dict.fromkeys(rule for durations in passed for rule in durations.rules))
         screen.listed(

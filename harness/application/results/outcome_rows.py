@@ -5,7 +5,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.checkers.core.outcomes import Outcome, OutcomeCount
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 
 _OUTCOME_WORDS = {Outcome.DIVERTED: "dead-lettered", Outcome.DROPPED: "dropped as allowed"}
@@ -22,7 +21,7 @@ def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
     for (service, pipeline), counts in by_pipeline.items():
         source = pipeline.partition(":")[0]
         title = f"{source} ({service})" if source and service else source or service
-        screen.listed("input", [": ".join(filter(None, (title, _words(counts))))], Rank.ALWAYS)
+        screen.listed("input", [": ".join(filter(None, (title, _words(counts))))])
 
 
 def _words(counts: Sequence[OutcomeCount]) -> str:

@@ -1,7 +1,7 @@
 """Prints the result of an application. `data` is that result as `exec --json` prints it, and as it is stored.
 
-It serves the terminal and pytest's messages. Each row has a rank, by which the screen drops rows if room is short. A
-gap is a reason why the verdict is UNKNOWN, and a claim is something that the run was to show.
+It serves the terminal and pytest's messages. A gap is a reason why the verdict is UNKNOWN, and a claim is something
+that the run was to show.
 """
 
 from collections import Counter
@@ -20,8 +20,7 @@ from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.results.records import NO_KEY
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.terminal import guarantees, output
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
@@ -100,7 +99,7 @@ def _main_gaps(data: Mapping[str, Any]) -> list[str]:
     if why := about.get("not_connected"):
         consequences = (GapKind.NOT_CHECKED, GapKind.FAULT_MISSED)
         return [*(gap["message"] for gap in data["gaps"] if gap["kind"] not in consequences), why]
-    # A command that has failed usually explains the rest, and the screen may lack room for all.
+    # A command that has failed usually explains the rest, so it comes first.
     failed = {gap["message"] for gap in data.get("gaps", ()) if gap["kind"] == GapKind.COMMAND_FAILED}
     gaps: list[str] = sorted(data["evidence"]["gaps"], key=lambda gap: gap not in failed)
     if not about["missed_scenarios"]:
@@ -134,7 +133,7 @@ def add_result(screen: Screen, data: Mapping[str, Any], in_gaps: Collection[str]
     _add_checked(screen, about, has_failed=verdict == "invalid")
     add_release(screen, [about])
     restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
-    screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], Rank.FAULTS)
+    screen.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts])
     add_durations(screen, [about])
 
 
@@ -142,21 +141,21 @@ def _add_checked(screen: Screen, about: Mapping[str, Any], has_failed: bool) -> 
     totals = totals_words([about])
     if batches := about["unacknowledged_batches"]:
         totals += f"; {count(batches, 'batch')} without acknowledgement"
-    screen.listed("checked", [totals], Rank.DETAIL if has_failed else Rank.ALWAYS)
+    screen.listed("checked", [totals], Shown.VERBOSE if has_failed else Shown.ALWAYS)
     subjects = ["; ".join(about["checked"])] if about["checked"] else []
-    screen.listed("checked", subjects, Rank.DETAIL if has_failed else Rank.NOTE)
+    screen.listed("checked", subjects, Shown.VERBOSE if has_failed else Shown.ALWAYS)
 
 
 def add_release(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
     """Add the runs' Kafka release and their sample input to the screen. Older results may lack both."""
     first = runs[0] if runs else {}
     if samples := first.get("samples"):
-        screen.listed("feed", ["; ".join(f"{name}: {reading}" for name, reading in samples.items())], Rank.ALWAYS)
+        screen.listed("feed", ["; ".join(f"{name}: {reading}" for name, reading in samples.items())])
     if first.get("real_kafka"):
-        screen.listed("real", [f"Kafka {first['real_kafka']}"], Rank.FAULTS)
+        screen.listed("real", [f"Kafka {first['real_kafka']}"])
     elif first.get("kafka_version"):
         fixes = f", with {first['missing_fixes']} fixes that it lacks" if first.get("missing_fixes") else ""
-        screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated and repaired{fixes}"], Rank.FAULTS)
+        screen.listed("cluster", [f"Kafka {first['kafka_version']}, simulated and repaired{fixes}"])
 
 
 def never_checked(runs: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -168,12 +167,12 @@ def never_checked(runs: Sequence[Mapping[str, Any]]) -> list[str]:
 def add_not_checked(screen: Screen, runs: Sequence[Mapping[str, Any]]) -> None:
     """Add a row with what none of the runs has checked."""
     never = never_checked(runs)
-    screen.caveats("not checked", ["; ".join(never)] if never else [])
+    screen.listed("not checked", ["; ".join(never)] if never else [])
 
 
 def add_stored(screen: Screen, data: Mapping[str, Any]) -> None:
     """Add the commands that open a stored run to the screen, and say if it holds the application's records."""
     if data["run_directory"] is not None:
         holds = [f"with the application's records; {flags.NO_RECORDS} leaves them out"]
-        screen.listed("stored", holds if data["application"]["has_records"] else [], Rank.STORED)
+        screen.listed("stored", holds if data["application"]["has_records"] else [])
         output.add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))

@@ -31,9 +31,8 @@ from fencepost.harness.cli.commands.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.runtime.pool import available_cpus
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.search.outcome import SeedOutcome
@@ -88,11 +87,11 @@ def run_and_print(plan: Plan, schedules: Sequence[Schedule], options: Applicatio
             screen, done, _smallest(done, reduced), remarks, add_table=lambda: extras.report(done, screen)
         )
         with screen.verbose_if(done.verdict == "invalid"):
-            screen.listed("not run", notes, Rank.USEFUL)
+            screen.listed("not run", notes)
             _add_checked(screen, done, watched.result)
         campaign_output.add_last_details(screen, done)
-        for position, retest in enumerate(retest_of_each_rule()):
-            screen.retest(retest.command, Rank.CAVEAT if position else Rank.ALWAYS)
+        for retest in retest_of_each_rule():
+            screen.retest(retest.command)
 
     def retest_of_each_rule() -> list[Retest]:
         return [_retest(done, failed[0], reduced.get(rule)) for rule, failed in done.failures_by_rule().items()]
@@ -220,17 +219,17 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     add_outcomes(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
     without_faults = "; ".join(reference.report["application"]["checked"]) or "nothing"
-    screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Rank.DETAIL)
+    screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Shown.VERBOSE)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{campaign.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
-    screen.listed("runs", [runs], Rank.RUN)
+    screen.listed("runs", [runs])
     summary.add_release(screen, [reference.report["application"]])
     add_durations(screen, (outcome.extra for outcome in campaign.all_outcomes()))
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
-        screen.caveats("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
+        screen.listed("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
-    screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
+    screen.listed("faults", [faults or "none were injected"])
 
 
 def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, FailureSummary]:

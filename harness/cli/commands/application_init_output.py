@@ -16,7 +16,6 @@ from fencepost.harness.application.discovery.toml_lines import setting
 from fencepost.harness.cli.commands.application_options import ExecOptions
 from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, simulated_release
 from fencepost.harness.results.terminal import output
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID
@@ -132,7 +131,7 @@ def _add_addresses(screen: Screen, discovery: Discovery) -> None:
 
 def _add_observations(screen: Screen, discovery: Discovery, recorded_files: Mapping[str, str]) -> None:
     screen.listed("failed", discovery.failures)
-    screen.quote("output", discovery.output, Rank.ALWAYS)
+    screen.quote("output", discovery.output)
     _add_addresses(screen, discovery)
     screen.listed("no input", [f"{topic} is read, but untested; give it a feed" for topic in discovery.without_input])
     screen.listed(

@@ -31,9 +31,8 @@ from fencepost.harness.cli.commands.retest import Retest, narrowed_command
 from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.failure import FailureSummary
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
@@ -134,7 +133,7 @@ def add_reduced(screen: Screen, reduced: Reduced) -> None:
             why = "interrupted" if reduced.interrupted else "the time limit was reached; a larger --budget may help"
             screen.listed("shrunk", [why], style="yellow")
         faults = [f"{number}. {line}" for number, line in enumerate(_fault_lines(reduced), 1)]
-        screen.listed("shrunk", faults, Rank.SMALLEST_SCHEDULE, hang=3)
+        screen.listed("shrunk", faults, hang=3)
 
 
 def with_reduced(failure: FailureSummary, reduced: Reduced) -> FailureSummary:
@@ -227,10 +226,10 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusi
     for label, name in (("failed", "invalid"), ("unknown", "unknown")):
         causes = _by_reason(by_verdict[name])
         screen.listed(label, [causes] if causes else [])
-    rank = Rank.PASSED if verdict == "valid" else Rank.DETAIL
-    screen.listed("passed", [passed] if (passed := _by_reason(by_verdict["valid"])) else [], rank)
+    shown = Shown.ALWAYS if verdict == "valid" else Shown.VERBOSE
+    screen.listed("passed", [passed] if (passed := _by_reason(by_verdict["valid"])) else [], shown)
     not_run = _by_reason([*by_verdict[NOT_RUN], *by_verdict[NOT_APPLICABLE]])
-    screen.listed("not run", [not_run] if not_run else [], Rank.IMPORTANT if verdict == "unknown" else rank)
+    screen.listed("not run", [not_run] if not_run else [], Shown.ALWAYS if verdict == "unknown" else shown)
     _add_triggered(screen, outcomes)
     _add_left_to_sweep(screen, outcomes, verdict)
     runs = list(map(_data, outcomes))
@@ -244,7 +243,7 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusi
         _add_outcome(screen, first, is_named=True)
         for other in by_verdict[verdict][1:]:
             if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
-                screen.command("others", replay, Rank.OTHER_OUTCOMES)
+                screen.command("others", replay)
 
 
 def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Collection[str]) -> None:
@@ -253,7 +252,7 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     allowed = [run["schedule"] for run in runs if _has_allowed_damage(run)]
     common = reduce(shared_notes, (application["notes"] for application in about))
     notes = [*refusals, *(f"in every run: {note}" for note in common if note not in refusals)]
-    screen.caveats("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
+    screen.listed("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
     output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
     summary.add_not_checked(screen, about)
     add_outcomes(screen, about)
@@ -289,7 +288,7 @@ def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verd
     """After `--schedule all`, say what even that has not tried."""
     if any(outcome.is_of_all for outcome in outcomes):
         left = "each request's errors, unusual input, moved partitions (--sweep)"
-        screen.listed("not tried", [left], Rank.ALWAYS if verdict == "valid" else Rank.HINT)
+        screen.listed("not tried", [left])
 
 
 def _add_triggered(screen: Screen, outcomes: Sequence[ScheduleOutcome]) -> None:
@@ -298,7 +297,7 @@ def _add_triggered(screen: Screen, outcomes: Sequence[ScheduleOutcome]) -> None:
     happened = [outcome.name for outcome in applicable if not _is_not_triggered(_data(outcome))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
-        screen.listed("advice", [advice], Rank.NEXT_STEP)
+        screen.listed("advice", [advice])
 
 
 def _print_table(page: Printer, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:

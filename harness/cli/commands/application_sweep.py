@@ -35,8 +35,7 @@ from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.commands.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse, remark
 from fencepost.harness.results.terminal import guarantees, junit, output
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import FencepostError
@@ -45,8 +44,6 @@ from fencepost.histories.text.plurals import count
 
 #: The rows of the grid that fit on a screen: alone, beside one cause, and beside several.
 _ROWS_ALONE, _ROWS_BESIDE_ONE, _ROWS_BESIDE_SEVERAL = 9, 6, 4
-#: So many causes are shown even if the screen is full.
-_SURE_CAUSES = 3
 #: The options that the command for one case leaves out.
 _OF_WHOLE_SWEEP = ("--sweep", "--quick", "--case", "--time-limit")
 
@@ -127,29 +124,24 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
     several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
     screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
     most_rows = None if screen.verbose else _rows_that_fit(len(causes), verdict)
-    lines = words.grid_lines(grid.rows(), most_rows)
-    if causes:  # what went wrong needs the room first, and the page has the grid too
-        screen.block(lines, Rank.IMPORTANT)
-    else:
-        for line in lines:
-            screen.table_row(line, hang=4)
+    screen.block(words.grid_lines(grid.rows(), most_rows))
     for position, (cause, cells) in enumerate(causes.items()):
         _add_cause(screen, cause, cells, position)
     _add_open_cases(screen, grid, conclusion)
     about = [outcome.extra for outcome in grid.outcomes if outcome.extra]
     add_outcomes(screen, about)
-    screen.caveats("note", grid.notes())
+    screen.listed("note", grid.notes())
     with screen.verbose_if(verdict != "valid"):
         screen.listed("not tried", [*grid.untried_words(), *grid.left_words()])
-        screen.caveats("not checked", grid.limits)
+        screen.listed("not checked", grid.limits)
         summary.add_not_checked(screen, about)
         output.add_tolerated(screen, verdict, (loss for outcome in grid.outcomes for loss in outcome.excused))
         resumed = f"; {count(done.resumed, 'case')} resumed" if done.resumed else ""
         took = clock(done.ended - done.started)
-        screen.listed("checked", [f"{summary.totals_words(about)}, in {took}{resumed}"], Rank.RUN)
+        screen.listed("checked", [f"{summary.totals_words(about)}, in {took}{resumed}"])
         summary.add_release(screen, about)
         add_durations(screen, about)
-    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Rank.VERBOSE)
+    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Shown.VERBOSE)
     if page is not None:
         screen.path("page", page)
     if done.can_resume:
@@ -169,34 +161,32 @@ def _add_cause(screen: Screen, cause: CommonCause, cells: Sequence[Cell], positi
     """
     case, outcome = cells[0].case, cells[0].outcome
     assert outcome is not None
-    rank = Rank.ALWAYS if position < _SURE_CAUSES else Rank.CAVEAT
-    message_rank = Rank.IMPORTANT if position and case.never is not None else rank
-    row = screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}", rank=rank)
+    screen.heading((str(cause), "bold"), f", in {count(len(cells), 'case')}")
     message = next(violation.message for violation in outcome.violations if violation.rule == cause.rule)
-    screen.heading(f"  When {cells[0].what}: {message}", rank=message_rank, below=row)
+    screen.heading(f"  When {cells[0].what}: {message}")
     with screen.verbose_if(position > 0):
         add_details(screen, outcome.details)
     if case.never is not None:
         never = ",".join(dict.fromkeys(cell.case.never for cell in cells if cell.case.never))
-        screen.listed("advice", [f"if that cannot happen, give --never {never}"], rank, below=row)
-    screen.command("repeat", _repeat_line(cells[0]), rank, below=row)
+        screen.listed("advice", [f"if that cannot happen, give --never {never}"])
+    screen.command("repeat", _repeat_line(cells[0]))
 
 
 def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
     """Add the cases that neither passed nor failed: unknown, set aside by --accept, or never triggered."""
     decides_verdict = conclusion.verdict == "unknown"
-    screen.listed("unknown", [gap.message for gap in conclusion.gaps], Rank.ALWAYS if decides_verdict else Rank.NOTE)
+    screen.listed("unknown", [gap.message for gap in conclusion.gaps])
     unknown = next((cell for cell in grid.cells if cell.state is State.UNKNOWN), None)
     if decides_verdict and unknown is not None and unknown.outcome is not None:
         add_details(screen, unknown.outcome.details)
         screen.command("repeat", _repeat_line(unknown))
-    screen.listed("note", [f"{cell.case.name}: {cell.reason}" for cell in grid.having(State.NOTED)], Rank.ALWAYS)
+    screen.listed("note", [f"{cell.case.name}: {cell.reason}" for cell in grid.having(State.NOTED)])
     for state in (State.ACCEPTED, State.NOT_REACHED):
         by_reason: dict[str | None, list[str]] = {}
         for cell in grid.having(state):
             by_reason.setdefault(cell.reason, []).append(cell.case.cell)
         for reason, names in by_reason.items():
-            screen.listed(state.words, [f"{count(len(names), 'case') if names[1:] else names[0]}: {reason}"], Rank.NOTE)
+            screen.listed(state.words, [f"{count(len(names), 'case') if names[1:] else names[0]}: {reason}"])
 
 
 def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None) -> dict[str, Any]:

@@ -5,8 +5,7 @@ from typing import Any
 
 from fencepost.checkers.core.rule import GUARANTEE
 from fencepost.harness.results.analysis.sentences import plain_message
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.broken_rules import Breach
 from fencepost.harness.search.outcome import SeedOutcome
@@ -41,7 +40,7 @@ def _runs_words(breach: Breach) -> str:
 
 
 def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: ReplayOf) -> None:
-    """Add every broken rule with a seed and its flaws, however little room there is. A guarantee has its message."""
+    """Add every broken rule with a seed and its flaws. A guarantee has its message."""
     breaches = campaign.broken.worst_first()
     guarantees = [breach for breach in breaches if breach.kind is GUARANTEE]
     for title, group in (("Broken guarantees", guarantees), ("Broken mechanisms", breaches[len(guarantees) :])):
@@ -49,14 +48,14 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
             screen.heading(title, style="bold")
         for breach in group:
             rule = (f"  {breach.violation.rule}", "bold")
-            row = screen.heading(rule, f" {_runs_words(breach)} ({cause_words(breach)})", hang=4)
+            screen.heading(rule, f" {_runs_words(breach)} ({cause_words(breach)})", hang=4)
             # One run often breaks several guarantees. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
-            rank = Rank.ALWAYS if breach.kind is GUARANTEE and is_worst else Rank.VERBOSE
-            screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, rank=rank, below=row)
-            screen.command("replay", replay_of(breach.outcome), rank, below=row)
+            shown = Shown.ALWAYS if breach.kind is GUARANTEE and is_worst else Shown.VERBOSE
+            screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, shown=shown)
+            screen.command("replay", replay_of(breach.outcome), shown)
     flaws = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
-    screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in flaws.items()], Rank.VERBOSE, hang=2)
+    screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in flaws.items()], Shown.VERBOSE, hang=2)
     if flaws:
         screen.command("about", f"fencepost bugs show {next(iter(flaws))}")
 

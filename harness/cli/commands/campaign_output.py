@@ -30,13 +30,13 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
 from fencepost.harness.results.analysis.flaw_lines import change_lines
+from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, output, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import COLUMNS, Screen
+from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -117,7 +117,7 @@ def print_campaign(
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
     if (sweep := grid_of(campaign)) is not None:
-        screen.listed("sweep", sweep.lines(), Rank.ALWAYS)
+        screen.listed("sweep", sweep.lines())
     if has_written_faults:
         screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
         output.add_written_notes(screen, campaign.config.spec)
@@ -125,26 +125,24 @@ def print_campaign(
         screen.listed(
             "checked",
             [checked_words(campaign.coverage.checked)],
-            Rank.VERBOSE if campaign.verdict == "valid" else Rank.ALWAYS,
+            Shown.VERBOSE if campaign.verdict == "valid" else Shown.ALWAYS,
         )
-        screen.listed("faults", totals.fault_lines(campaign.coverage.faults), Rank.IMPORTANT)
-        screen.listed("runs", [runs_words(campaign)], Rank.RUN)
-        screen.listed(
-            "branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [], Rank.RUN
-        )
+        screen.listed("faults", totals.fault_lines(campaign.coverage.faults))
+        screen.listed("runs", [runs_words(campaign)])
+        screen.listed("branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [])
         output.add_cluster(screen, cluster)
         first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
-        screen.listed("coverage", [first], Rank.DETAIL)
-        screen.listed("coverage", others, Rank.VERBOSE)
+        screen.listed("coverage", [first], Shown.VERBOSE)
+        screen.listed("coverage", others, Shown.VERBOSE)
         _add_untested(screen, campaign)
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
-        screen.listed("migration", [ends] if ends else [], Rank.IMPORTANT)
+        screen.listed("migration", [ends] if ends else [])
         output.add_downtime(screen, campaign.downtime.to_data(), cluster.times_divided_by)
     output.add_model(screen, cluster, campaign.verdict)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
-    screen.show(campaign.verdict)
+    screen.show()
 
 
 def _add_untested(screen: Screen, campaign: Campaign) -> None:
@@ -158,7 +156,7 @@ def _add_untested(screen: Screen, campaign: Campaign) -> None:
         }
         screen.listed("untested", [f"{what}: {', '.join(names)}" for what, names in lists.items() if names])
     elif any(missed):
-        screen.listed("untested", [f"{missed.words()}; see --verbose"], Rank.RUN)
+        screen.listed("untested", [f"{missed.words()}; see --verbose"])
 
 
 def runs_words(campaign: Campaign) -> str:
@@ -215,13 +213,13 @@ def add_verdict(
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
     if verdict != "invalid":
-        screen.caveats("lost", totals.loss_lines(conclusion.claims))
+        screen.listed("lost", totals.loss_lines(conclusion.claims))
     if screen.verbose:
         losses = ((outcome.name, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
         named = ({**loss, "message": f"{name}: {loss['message']}"} for name, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
-        screen.caveats("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))
+        screen.listed("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))
     with screen.verbose_if(verdict == "invalid"):
         output.add_unchecked(screen, verdict, conclusion.claims)
 
@@ -230,9 +228,9 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
     """Add the skipped faults, the digest, the page, and what has cut the campaign short."""
     # Those of the user's own schedule may be the reason for UNKNOWN.
     is_reason = campaign.config.subject.about.draw_from is None and campaign.verdict == "unknown"
-    screen.listed("skipped", skip_counts(campaign.coverage.skips), Rank.NOTE if is_reason else Rank.VERBOSE)
-    screen.listed("digest", [campaign.digest], Rank.VERBOSE)
-    screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], Rank.VERBOSE)
+    screen.listed("skipped", skip_counts(campaign.coverage.skips), Shown.ALWAYS if is_reason else Shown.VERBOSE)
+    screen.listed("digest", [campaign.digest], Shown.VERBOSE)
+    screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], Shown.VERBOSE)
     if campaign.page is not None:
         screen.path("page", campaign.page)
     if campaign.deaths:
@@ -244,7 +242,7 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
             f"ended early: {campaign.stopped} after {campaign.runs_words('seed' if campaign.config.seeds else 'case')}"
         )
         screen.heading(
-            words, style="yellow" if campaign.interrupted else "", rank=Rank.VERBOSE if is_as_asked else Rank.ALWAYS
+            words, style="yellow" if campaign.interrupted else "", shown=Shown.VERBOSE if is_as_asked else Shown.ALWAYS
         )
     if campaign.can_resume:
         screen.heading("To continue, repeat the command with --resume.")
@@ -299,20 +297,18 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, Fai
         first = outcomes[0]
         seeds = _seeds_words(campaign, outcomes, total)
         if position and not screen.verbose:
-            rank = Rank.ALWAYS if position < output.MAX_SHOWN else Rank.IMPORTANT
             shrunk = "" if failure.faults is None else f", shrunk to {count(failure.faults, 'fault')}"
-            row = screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4, rank=rank)
-            message_rank = Rank.SHRUNK_VIOLATION if shrunk else Rank.OTHER_VIOLATION
-            screen.heading(f"    {failure.violation.message}", hang=4, rank=message_rank, below=row)
-            screen.listed("plugin", change_lines([failure.violation]), rank, below=row)
-            screen.command("replay", failure.replay or replay_of(campaign, first), rank, below=row)
+            screen.heading((f"  {rule}", "bold"), f" in {seeds}{shrunk}", hang=4)
+            screen.heading(f"    {plain_message(failure.violation.message)}", hang=4)
+            screen.listed("plugin", change_lines([failure.violation]))
+            screen.command("replay", failure.replay or replay_of(campaign, first))
             continue
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
-        screen.listed("failed", [seeds], Rank.NEXT_STEP)
+        screen.listed("failed", [seeds])
         others = [other for other in rules(first.violations) if other != failure.violation.rule]
-        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Rank.NEXT_STEP)
+        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [])
         for outcome in outcomes[:MAX_SEEDS]:
-            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Rank.VERBOSE)
+            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Shown.VERBOSE)
 
 
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
@@ -356,12 +352,10 @@ def unknown_reasons(campaign: Campaign) -> Iterator[tuple[str, SeedOutcome]]:
 def _add_unknown(screen: Screen, campaign: Campaign) -> None:
     for position, (line, first) in enumerate(unknown_reasons(campaign)):
         explains_verdict = position == 0 and campaign.verdict == "unknown"
-        row = screen.listed("unknown", [line], Rank.ALWAYS if explains_verdict else Rank.IMPORTANT)
+        screen.listed("unknown", [line])
         if explains_verdict or screen.verbose:
             add_details(screen, first.details)
-        screen.command(
-            "replay", replay_of(campaign, first), Rank.ALWAYS if explains_verdict else Rank.NEXT_STEP, below=row
-        )
+        screen.command("replay", replay_of(campaign, first))
 
 
 def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
@@ -412,7 +406,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
         return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
-        screen.command("try next", command, Rank.HINT)
+        screen.command("try next", command)
         return
     wanted, kinds = " ".join(f"--bug {bug}" for bug in config.spec.bugs), with_missing_faults(config.spec)
     wanted += f" --faults {kinds}" if kinds != ALL else ""

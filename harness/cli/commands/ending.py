@@ -53,7 +53,7 @@ def conclude(results: Results, options: VerdictOptions) -> int:
             results.add_rows(screen := Screen(verbose=options.verbose))
             screen.listed("warning", doubts, style="yellow")
             guarantees.add_rule_table(screen, results.conclusion.claims)
-            screen.show(verdict)
+            screen.show()
         output.warn_unstored([*(campaign.unstored if campaign else ()), *results.unstored])
         junit.write_junit(
             options.junit,

@@ -69,7 +69,7 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
     if functions_in(plugins, "fault") or functions_in(plugins, "workload"):
         screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
     screen.command("store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins)}")
-    screen.show(result.verdict)
+    screen.show()
     return exit_code
 
 

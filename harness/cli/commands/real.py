@@ -218,7 +218,9 @@ def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", s
     screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
     if cluster.sandbox.why_no_network is not None:
         limits = LIMITS if cluster.sandbox.link_control else _NO_COMPILER
-        screen.caveats("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}; {limits}"], "yellow")
+        screen.listed(
+            "note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}; {limits}"], style="yellow"
+        )
     omitted = [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()]
     number = count(sum(map(len, reasons.values())), "kind")
-    screen.caveats("omitted", omitted if screen.verbose or not omitted else [f"{number} of fault (--verbose says why)"])
+    screen.listed("omitted", omitted if screen.verbose or not omitted else [f"{number} of fault (--verbose says why)"])

@@ -21,7 +21,6 @@ from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.signals import interruptible
@@ -89,7 +88,7 @@ def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, Shrin
         screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
         resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
         took = clock(campaign.ended - campaign.started)
-        screen.listed("runs", [f"{campaign.runs_words()}{resumed} in {took}"], Rank.RUN)
+        screen.listed("runs", [f"{campaign.runs_words()}{resumed} in {took}"])
         faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
-        screen.listed("faults", [faults or "none were injected"], Rank.CONFIG)
+        screen.listed("faults", [faults or "none were injected"])
     campaign_output.add_last_details(screen, campaign)

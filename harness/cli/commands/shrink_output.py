@@ -10,8 +10,7 @@ from functools import partial
 from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
@@ -67,7 +66,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
         ("INVALID", output.COLOURS["invalid"]), f"  {shrunk.rule}", changed_words(shrunk.result.spec.plugins)
     )
     failure_of(shrunk).add_to(screen)
-    screen.show("invalid")
+    screen.show()
 
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
@@ -104,8 +103,8 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
     elif not shrunk.finished:
         screen.listed("shrunk", ["the time limit was reached: a larger --budget may give less"], style="yellow")
     nodes = f"{shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], Rank.DETAIL)
-    screen.listed("faults", _fault_lines(shrunk), Rank.SHRUNK_FAULTS, hang=2)
+    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")])
+    screen.listed("faults", _fault_lines(shrunk), hang=2)
     operations = spec.operations
     lines = [
         f"{rounded_duration(operation.at_us)}: client {operation.client}: {operation.f}{_rest(operation)}"
@@ -113,7 +112,7 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
     ]
     if len(operations) > MAX_OPERATIONS:
         lines.append(f"and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")
-    screen.listed("clients", lines, Rank.SHRUNK_CLIENTS, hang=2)
+    screen.listed("clients", lines, Shown.VERBOSE, hang=2)
 
 
 def _when(fault: Fault) -> str:

@@ -94,7 +94,7 @@ def shrink_application(
                 summary.add_result(screen, data)
             add_reduced(screen, reduced)
             output.add_commands(screen, output.replay_line(str(reduced.run_directory)), reduced.run_directory, True)
-            screen.show("invalid")
+            screen.show()
         return EXIT_VALID if reduced.returned else EXIT_UNKNOWN
 
     return _with_plan(command, shrink)
@@ -189,7 +189,7 @@ def _compare_code(time: VirtualTime, command: StoredCommand, model: str) -> str:
 def _show(screen: Screen, result: ApplicationResult) -> None:
     result.add_rows(screen)
     summary.add_stored(screen, result.report)
-    screen.show(result.run.verdict)
+    screen.show()
 
 
 def _debug(plan: Plan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:

@@ -288,11 +288,12 @@ def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
 
 
 def plain_message(message: str) -> str:
-    """Return a violation's message without Python's lists of names, and without the topics' ids.
+    """Return a violation's message without Python's lists of names, the content of a group's record, and topic ids.
 
     The ids stay if it is about two topics of one name.
     """
     message = re.sub(r"\['[\w.@-]+'(?:, '[\w.@-]+')*\]", lambda names: re.sub(r"[][']", "", names[0]), message)
+    message = re.sub(r"([\w.%-]+)=g\d+\[[^\]]*\]", r"the metadata of group \1", message)
     topics = set(re.findall(r"([\w.-]+)@([0-9a-f]{16})", message))
     return without_topic_ids(message) if len(dict(topics)) == len(topics) else message
 

@@ -5,8 +5,7 @@ from collections.abc import Callable
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
 from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 
 
 def add_comparison(
@@ -31,4 +30,4 @@ def add_comparison(
             )
             seeds = f"{totals.better:>8,}{totals.worse:>7,}  {totals.result}" if is_series else ""
             lines.append(f"{measure.words:<22}{both}{seeds}")
-    screen.block([f"  {line}" for line in lines], Rank.VERBOSE if has_failed else Rank.ALWAYS)
+    screen.block([f"  {line}" for line in lines], Shown.VERBOSE if has_failed else Shown.ALWAYS)

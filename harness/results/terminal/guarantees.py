@@ -23,8 +23,7 @@ from fencepost.checkers.core.claims import (
     checks_by_rule,
 )
 from fencepost.checkers.policy import causes
-from fencepost.harness.results.terminal.layout import Rank
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.untried import operations_advice, why_unchallenged
 from fencepost.histories.text.plurals import count
 
@@ -94,11 +93,11 @@ def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in
         words = claim_words(claim, has_faults, in_pytest)
         if in_pytest and claim.kind == ClaimKind.EPOCH_FENCING and claim.counts[Count.CHALLENGES] and not has_failover:
             words += "; not tried with a replaced controller"
-        screen.table_row(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
+        screen.heading(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
         if claim.kind == ClaimKind.METADATA_CONSISTENCY:
             status, evidence = linearizability(shown)
             words = evidence if status == "held" else f"{status}: {evidence}"
-            screen.table_row(f"  {LINEARIZABILITY:<{width}}  {words}", hang=_TITLE + 4)
+            screen.heading(f"  {LINEARIZABILITY:<{width}}  {words}", hang=_TITLE + 4)
 
 
 def linearizability(claims: Iterable[Claim]) -> tuple[str, str]:
@@ -236,13 +235,13 @@ def add_rule_table(screen: Screen, claims: Iterable[Claim]) -> None:
     rules = by_skipped_share(claims)
     width = max((len(rule) for rule, _ in rules), default=0)
     if rules:
-        screen.heading(f"  {'rule':<{width}}  {'checked':>9}  {'skipped':>7}  share", rank=Rank.VERBOSE, style="bold")
+        screen.heading(f"  {'rule':<{width}}  {'checked':>9}  {'skipped':>7}  share", shown=Shown.VERBOSE, style="bold")
     for rule, checks in rules:
         share = f"  {share_words(checks):>5}" if checks.skipped else ""
         row = f"  {rule:<{width}}  {checks.compared:>9,}  {checks.skipped.total():>7,}{share}"
-        screen.heading(row, rank=Rank.VERBOSE)
+        screen.heading(row, shown=Shown.VERBOSE)
         if checks.skipped:
-            screen.heading(f"    skipped: {reasons_words(checks)}", hang=6, rank=Rank.VERBOSE, style="dim")
+            screen.heading(f"    skipped: {reasons_words(checks)}", hang=6, shown=Shown.VERBOSE, style="dim")
 
 
 def by_skipped_share(claims: Iterable[Claim]) -> list[tuple[str, Checks]]:

@@ -1,7 +1,7 @@
 """Print the verdict of a run, as text or as JSON.
 
-`data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen, each with a rank, by which
-the screen drops rows if room is short. The `print_` functions print at once.
+`data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen. The `print_`
+functions print at once.
 
 In `data`, `downtime` is the downtime, `judged` the configuration, and `excused` the losses by design.
 """
@@ -23,9 +23,8 @@ from fencepost.harness.results.analysis.outages.totals import outage_lines
 from fencepost.harness.results.analysis.skips import skip_line
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.baseline import add_comparison
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
-from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import violations_in
@@ -98,7 +97,7 @@ def print_run(
         _add_run_details(screen, result, data)
     add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))
     guarantees.add_rule_table(screen, result.claims)
-    screen.show(verdict)
+    screen.show()
 
 
 def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
@@ -122,35 +121,32 @@ def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nod
     if result.header.steps:
         faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"
     nodes = f", {spec.nodes}" if with_nodes else ""
-    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"], Rank.RUN)
+    screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"])
 
 
 def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
     """Add the coverage of a run, its downtime, and the faults that were skipped."""
     coverage = data["coverage"]
-    screen.listed("migration", coverage.get("migrations", ()), Rank.IMPORTANT)
+    screen.listed("migration", coverage.get("migrations", ()))
     for label, lines in data.get("figures", {}).items():
-        # Only this line shows that a run with tiered topics has used the store.
-        screen.listed(label, lines, Rank.IMPORTANT if label == "tiered" else Rank.USEFUL)
+        screen.listed(label, lines)
     add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
-    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Rank.DETAIL)
+    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Shown.VERBOSE)
     covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
     if result.header.mode != ENSEMBLE:
         covered.append(count(coverage["controller_fail_overs"], "controller failover"))
         covered.append(count(coverage["isr_changes"], "ISR change"))
-    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Rank.VERBOSE)
-    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose), Rank.HINT)
+    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Shown.VERBOSE)
+    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose))
     # They may be the reason for UNKNOWN.
     skipped = shortened([skip_line(skip) for skip in data["skipped"]], "fault", screen.verbose)
-    screen.listed("skipped", skipped, Rank.NOTE if data["verdict"] == "unknown" else Rank.VERBOSE)
-    screen.listed("digest", [data["digest"]], Rank.VERBOSE)
+    screen.listed("skipped", skipped, Shown.ALWAYS if data["verdict"] == "unknown" else Shown.VERBOSE)
+    screen.listed("digest", [data["digest"]], Shown.VERBOSE)
 
 
 def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
     """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
-    first, *settings = cluster.lines(with_generated=screen.verbose)
-    row = screen.listed("config", [first], Rank.CONFIG)
-    screen.listed("config", settings, Rank.USEFUL, below=row)
+    screen.listed("config", cluster.lines(with_generated=screen.verbose))
 
 
 def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> None:
@@ -159,23 +155,20 @@ def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> 
         # A failure of the repaired model does not depend on the flaws, so the row matters little then.
         is_aside = verdict == "invalid" and not cluster.model.is_as_released
         with screen.verbose_if(is_aside and not cluster.is_own):
-            screen.listed("model", [cluster.model.words()], Rank.CONFIG if is_aside else Rank.ALWAYS)
+            screen.listed("model", [cluster.model.words()])
 
 
 def add_downtime(screen: Screen, downtime: dict[str, Any], times_divided_by: int) -> None:
     """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
     lines = outage_lines(downtime, screen.verbose, times_divided_by)
-    screen.listed("downtime", lines[:1], Rank.VERBOSE)
-    screen.listed("downtime", lines[1:], Rank.DOWNTIME)
+    screen.listed("downtime", lines[:1], Shown.VERBOSE)
+    screen.listed("downtime", lines[1:])
 
 
 def add_caveats(screen: Screen, verdict: Verdict, label: str, lines: Iterable[str], style: str = "") -> None:
-    """Add lines that qualify a verdict. Beside a violation, they are shown only if there is room."""
-    if verdict == "invalid":
-        for line in lines:
-            screen.listed(label, [line], Rank.NOTE if label in ("note", "warning") else Rank.DETAIL, style)
-    else:
-        screen.caveats(label, lines, style)
+    """Add lines that qualify a verdict. Beside a violation, only notes and warnings need no --verbose."""
+    with screen.verbose_if(verdict == "invalid" and label not in ("note", "warning")):
+        screen.listed(label, lines, style=style)
 
 
 def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, has_failed: bool) -> None:
@@ -214,7 +207,7 @@ def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
     add_verdict(screen := Screen(verbose=verbose), data, shown_by="--verbose shows them")
     screen.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"])
-    screen.caveats("note", data["notes"], "yellow")
+    screen.listed("note", data["notes"], style="yellow")
     by_verdict: dict[str, list[str]] = {}
     for checker in data["checkers"]:
         by_verdict.setdefault(checker["verdict"], []).append(checker["checker"])
@@ -226,11 +219,11 @@ def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None
     if report is not None:
         screen.path("report", report)
     guarantees.add_rule_table(screen, guarantees.claims_in(data))
-    screen.show(data["verdict"])
+    screen.show()
 
 
 def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
-    """Print a run's verdict with its violations and notes, without fitting them to one screen."""
+    """Print a run's verdict with its violations and notes."""
     add_verdict(screen := Screen(page, verbose), data, label)
     screen.show()
 
@@ -253,22 +246,17 @@ def add_verdict(
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
     add_guarantees(screen, verdict, claims)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
-        if position == 0:
-            rank = Rank.ALWAYS
-        elif violation.rule in rules(violations[:position]):
-            rank = Rank.DETAIL
-        else:
-            rank = Rank.OTHER_VIOLATION
-        add_message(screen, violation, rank)
+        is_repeated = violation.rule in rules(violations[:position])
+        add_message(screen, violation, Shown.VERBOSE if is_repeated else Shown.ALWAYS)
         if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
     if len(violations) > 1 and not screen.verbose:
-        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Rank.USEFUL)
+        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"])
     _add_evidence(screen, data)
     if verdict != "valid":
-        rank = Rank.IMPORTANT if verdict == "unknown" else Rank.VERBOSE
-        screen.listed("invariants", guarantees.invariant_lines(claims), rank)
+        with screen.verbose_if(verdict == "invalid"):
+            screen.listed("invariants", guarantees.invariant_lines(claims))
     add_tolerated(screen, verdict, data["excused"])
     add_unchecked(screen, verdict, claims)
     add_comparison(screen, Comparison.from_data(data.get("baseline")), bool(violations))
@@ -295,11 +283,10 @@ def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
     undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
     gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
     evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
-    for position, gap in enumerate(evidence["gaps"]):
-        screen.listed("unknown", [gap], Rank.IMPORTANT if position or violations_in(data) else Rank.ALWAYS)
+    screen.listed("unknown", evidence["gaps"])
     add_caveats(screen, data["verdict"], "note", notes_of(data))
     left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
-    screen.listed("left out", [left_out] if left_out else [], Rank.VERBOSE)
+    screen.listed("left out", [left_out] if left_out else [], Shown.VERBOSE)
 
 
 def add_tolerated(screen: Screen, verdict: Verdict, excused: Iterable[Mapping[str, Any]]) -> None:

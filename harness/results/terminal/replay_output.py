@@ -10,7 +10,6 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.harness.results.terminal.layout import Rank
 from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_difference, add_message, rules_words
@@ -66,7 +65,7 @@ def print_replay(result: "Replay", verbose: bool = False) -> None:
         _add_run_verdict(screen, result)
     if result.program == "recorded":
         _add_recorded(screen, result)
-    screen.show(result.run_verdict if result.verdict == "valid" else result.verdict)
+    screen.show()
 
 
 def _add_run_verdict(screen: Screen, result: "Replay") -> None:
@@ -108,7 +107,7 @@ def add_comparison(screen: Screen, result: "Replay") -> None:
         screen.heading(("different", "bold red"), f"  from event {result.difference} on", changed)
         for what, event in (("stored", result.stored), ("replayed", result.replayed)):
             screen.listed(what, [event if event is not None else "(the history ends here)"])
-    screen.caveats("note", result.notes, "yellow")
+    screen.listed("note", result.notes, style="yellow")
 
 
 def _add_stored(screen: Screen, result: "Replay") -> None:
@@ -121,11 +120,11 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
         else f"the replay differs from event {result.difference} on"
     )
     screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
-    screen.caveats("note", result.notes, "yellow")
+    screen.listed("note", result.notes, style="yellow")
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
     add_verdict(screen, results, label="stored   ")
     names = NodeNames(result.header)
-    screen.quote("events", [event_words(event, names).strip() for event in result.breaking], Rank.NEXT_STEP)
+    screen.quote("events", [event_words(event, names).strip() for event in result.breaking])
 
 
 def moment_data(moment: "Moment") -> dict[str, Any]:

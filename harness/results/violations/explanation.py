@@ -16,7 +16,7 @@ class Step(NamedTuple):
     events: the indexes of its events.
     position: the index of the last event up to the step.
     message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
-    main_remark: the one to show if there is room for only one.
+    main_remark: the one that matters most.
     has_trigger: the first remark names the message of Raft or Zab that made the node take the step.
     is_traced: the offending state, or the work that never ended, leads to this step. The others are only likely.
     message_number: the position of its message among all that the run has sent.

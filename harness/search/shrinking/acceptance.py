@@ -73,9 +73,11 @@ def _has_no_other_cause(result: RunResult, accepted: Collection[str]) -> bool:
         return False
     # The repaired model has the flaws that checkers recognise, so their violations would recur.
     recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
+    if broken <= recognised:
+        return True
     controls = [replace(spec, flaws=others)]
     controls += [replace(spec, flaws=(), seed=spec.seed + shift) for shift in range(1, _REPAIRED_SEEDS)]
-    for control in controls if broken - recognised else ():
+    for control in controls:
         again = run(control, is_one_of_many=True)
         if again.crash is not None or any(rule in broken - recognised for rule, _ in _subjects(again)):
             return False

@@ -1,4 +1,4 @@
-"""At 80 columns, a result fits one screen. A valid one leads with its guarantees, and a failure is told once."""
+"""A valid result leads with its guarantees, and a failure is told once."""
 
 import re
 import sys
@@ -26,16 +26,15 @@ asyncio.run(main())
 
 @pytest.fixture
 def lines(monkeypatch, capsys, tmp_path):
-    """Runs a command, checks its exit code and the size of its output, and gives that without line breaks."""
+    """Runs a command, checks its exit code, and gives its output without line breaks."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
     (tmp_path / "app.py").write_text(PRODUCER)
     fencepost = in_process(monkeypatch, capsys)
 
-    def call(code, most, *arguments):
+    def call(code, *arguments):
         found, out, err = fencepost(*arguments)
         assert found == code, out + err
-        assert sum(len(line) // 81 + 1 for line in out.splitlines()) <= most, out
         return " ".join(out.split())
 
     return call
@@ -48,84 +47,77 @@ def virtual(how, *options):
 
 def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "preallocate=true")
-    out = lines(0, 23, *run)
+    out = lines(0, *run)
     assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ elections? epoch fencing", out)
     assert re.search(r"acknowledged records [1-9]\d* written, .* transactions held for [1-9]\d* committed", out)
     assert re.search(r"not modelled \(accepted, without effect\): preallocate ", out)
-    lines(0, 23, "replay")
+    lines(0, "replay")
 
 
 @pytest.mark.soak
 def test_generated_settings_and_skipped_faults_need_verbose(lines):
     run = ("run", "--seed", 7, "--duration", "2s")
-    short, whole = lines(0, 23, *run), lines(0, 500, *run, "--verbose")
+    short, whole = lines(0, *run), lines(0, *run, "--verbose")
     for words in ("chosen by the seed", " digest "):
         assert (words in short, words in whole) == (False, True)
     assert "skipped" not in short
 
 
 def test_a_valid_campaign(lines):
-    assert re.search(r"acknowledged records [1-9]\d* written", lines(0, 23, "campaign", "--mode", "zk", *ONE_SEED))
+    assert re.search(r"acknowledged records [1-9]\d* written", lines(0, "campaign", "--mode", "zk", *ONE_SEED))
 
 
 @pytest.mark.soak
 def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
     bug = ("--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL")
-    out = lines(1, 23, "campaign", *bug, "--seeds", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")
+    out = lines(1, "campaign", *bug, "--seeds", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")
     assert (out.count("It must refuse this request"), out.count("INVALID"), out.count(" replay fencepost")) == (1, 1, 1)
     assert re.search(r"because .* shrunk .* replay fencepost replay store/\S+-shrunk debug ", out)
     assert not re.search(r"\b(\d+) (?:faults?|operations?|nodes?) to \1\b", out)
-    assert "EpochFencing" in lines(1, 23, "check")
+    assert "EpochFencing" in lines(1, "check")
 
 
 def test_a_valid_application(lines):
-    out = lines(0, 23, *virtual("idempotent", "--schedule", "lost-ack"))
+    out = lines(0, *virtual("idempotent", "--schedule", "lost-ack"))
     assert "acknowledged writes 8 written, 8 read back" in out
-    assert "8 written, 8 read back" in lines(0, 23, "replay")
+    assert "8 written, 8 read back" in lines(0, "replay")
 
 
 def test_a_program_that_cannot_start_gets_no_advice_about_its_work(lines):
-    out = lines(2, 23, "exec", "--pipeline", "orders:invoices", "--schedule", "lost-ack", "--", "sh", "-c", "exit 3")
+    out = lines(2, "exec", "--pipeline", "orders:invoices", "--schedule", "lost-ack", "--", "sh", "-c", "exit 3")
     assert out.startswith("UNKNOWN unknown the command failed: instance 0 exited with code 3 the application had never")
     assert not re.search("must|scenario|--schedule|not tested", out)
 
 
 def test_a_traceback_in_a_campaign_keeps_its_lines(lines):
-    out = lines(2, 23, *virtual("crash", "--runs", 1))
+    out = lines(2, *virtual("crash", "--runs", 1))
     assert re.search(r"app.py\", line 11, in main raise KeyError\(\"no such customer\"\) KeyError: 'no such", out)
     assert out.count("output") == 1
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("mode", ["kraft", "zk", "migration"])
-def test_runs_of_the_default_length(lines, mode):
-    for seed in (1, 2):
-        lines(0, 23, "run", "--mode", mode, "--seed", seed)
 
 
 @pytest.mark.soak
 @pytest.mark.explains
 @pytest.mark.parametrize("bug", ["KAFKA-1211", "KAFKA-13127", "KAFKA-16147", "KIP-380-A"])
 def test_known_bugs(lines, bug):
-    assert " because " in lines(1, 23, "bugs", "replay", bug)
-    assert len(lines(1, 23, "check")) < len(lines(1, 5_000, "check", "--verbose"))
-    assert lines(0, 23, "shrink", "--budget", "1s", "--jobs", 1).startswith("INVALID")
+    assert " because " in lines(1, "bugs", "replay", bug)
+    assert len(lines(1, "check")) < len(lines(1, "check", "--verbose"))
+    assert lines(0, "shrink", "--budget", "1s", "--jobs", 1).startswith("INVALID")
 
 
 @pytest.mark.soak
 def test_a_hunt_prints_where_its_failure_is(lines):
     assert re.search(
-        r"report store/\S+/report.html", lines(0, 23, "bugs", "hunt", "UNCLEAN-DEFAULT", "--jobs", 1, "--budget", "30s")
+        r"report store/\S+/report.html", lines(0, "bugs", "hunt", "UNCLEAN-DEFAULT", "--jobs", 1, "--budget", "30s")
     )
 
 
 @pytest.mark.soak
 def test_several_runs_of_an_application(lines):
-    assert "16 written, 16 read back" in lines(0, 23, *virtual("idempotent", "--runs", 2, "--jobs", 1))
-    assert "scenarios passed" in lines(0, 23, *virtual("idempotent", "--schedule", "all", "--allow", "duplicates"))
+    assert "16 written, 16 read back" in lines(0, *virtual("idempotent", "--runs", 2, "--jobs", 1))
+    assert "scenarios passed" in lines(0, *virtual("idempotent", "--schedule", "all", "--allow", "duplicates"))
 
 
 @pytest.mark.soak
 def test_a_client_library(lines):
     pytest.importorskip("aiokafka")
-    assert "guarantees held" in lines(0, 23, "client", "aiokafka", "--virtual-time", "--schedule", "leader-crash")
+    assert "guarantees held" in lines(0, "client", "aiokafka", "--virtual-time", "--schedule", "leader-crash")

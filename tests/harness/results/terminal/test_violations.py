@@ -10,12 +10,12 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.printer import Printer
 
 
-def test_the_breaking_step_stays_the_start_goes_first_and_the_numbers_have_no_gaps() -> None:
+def test_every_step_is_printed_with_its_own_number() -> None:
     texts = [("event", "start"), ("fault", "pause"), ("event", "election " * 90), ("event", "broke " * 150)]
     steps = [Step(index, 1, kind, text, [], [index], index, None) for index, (kind, text) in enumerate(texts)]
     explanation = Explanation(steps, before=Situation(4, ["leader 1"], []))
     screen = Screen(Printer(printed := io.StringIO(), 80))
     add_explanation(screen, ReportedViolation("Rule", "", "", 3, events=[3], explanation=explanation))
-    screen.show("invalid")
-    assert re.findall(r"\d\. \w+", printed.getvalue()) == ["1. pause", "2. broke"]
-    assert "before step 2, leader 1" in printed.getvalue()
+    screen.show()
+    assert re.findall(r"\d\. \w+", printed.getvalue()) == ["1. start", "2. pause", "3. election", "4. broke"]
+    assert "before step 4, leader 1" in printed.getvalue()
