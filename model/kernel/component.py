@@ -8,11 +8,11 @@ from fencepost.histories.text.durations import as_us
 from fencepost.model.kernel.change_messages import PluginRequest, deliver_answer, listen, memory_of
 from fencepost.model.kernel.changes import is_users
 from fencepost.model.kernel.disk import Cell
+from fencepost.model.kernel.network import PLUGIN_CHANNEL
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.scheduler import Timer, cancel
 
-_CHANNEL = "plugin"
 _PROTOCOL = "fencepost.model.protocol."
 
 
@@ -107,10 +107,10 @@ class Host:
             raise ValueError(f"there is no node {node_id!r:.60} to send a message to")
         request = PluginRequest(deepcopy(message))
         if method is None:
-            self._node.send(node_id, _CHANNEL, request)
+            self._node.send(node_id, PLUGIN_CHANNEL, request)
         else:
             timeout_us = _positive_us(timeout, "timeout")
-            self._node.request(node_id, _CHANNEL, request, timeout_us, deliver_answer, method, *arguments)
+            self._node.request(node_id, PLUGIN_CHANNEL, request, timeout_us, deliver_answer, method, *arguments)
 
     def read_file(self, name: str, default: Any = None) -> Any:
         """Return a copy of what `write_file` has put on this node's disk, or the default."""
@@ -124,7 +124,8 @@ class Host:
         """
         file = self._node.disk.cell(_file_name(name), ())
         file.write((deepcopy(value),))
-        self._node.disk.fsync(file, self._node.schedule, method or _ignore, *arguments)
+        jitter = self._node.simulation.streams(f"plugin disk {self.node_id}")  # the model's syncs keep their times
+        self._node.disk.fsync(file, self._node.schedule, method or _ignore, *arguments, stream=jitter)
 
 
 def _positive_us(time: int | str, what: str) -> int:

@@ -115,8 +115,8 @@ class Connection(Transport):
         "unanswered",
     )
 
-    def __init__(self, links: Links, client: Process, server: Process) -> None:
-        super().__init__(links, client, server)
+    def __init__(self, links: Links, client: Process, server: Process, is_plugins: bool = False) -> None:
+        super().__init__(links, client, server, is_plugins)
         self.correlation = 0
         #: correlation id -> (callback, context, timeout timer)
         self.pending: dict[int, tuple[Callable[..., None], tuple[Any, ...], Timer]] = {}

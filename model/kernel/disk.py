@@ -324,16 +324,22 @@ class Disk:
         self.files.pop(name, None)
 
     def fsync(
-        self, file: DurableFile, schedule: Callable[..., Timer], callback: Callable[..., None], *args: Any
+        self,
+        file: DurableFile,
+        schedule: Callable[..., Timer],
+        callback: Callable[..., None],
+        *args: Any,
+        stream: Stream | None = None,
     ) -> None:
         """Make the current content of `file` durable, then run `callback(*args)` through the node's `schedule`.
 
         If the disk has failed, the callback never runs.
+        stream: decides the jitter instead of the disk's own.
         """
         self.fsyncs += 1
         latency_us = self.fsync_latency_us
         if self._jitter:
-            latency_us += self._stream.below(latency_us + 1)
+            latency_us += (stream or self._stream).below(latency_us + 1)
         latency_us += self.slowdown_us
         if self._scheduler.probes is not None:
             self._scheduler.probes.fsync(file.CONTENT, self.node_id, False)

@@ -2,7 +2,8 @@
 
 A cut link passes nothing. Packet loss only delays a message: the packet is retransmitted after a timeout that doubles
 each time, and it can be lost again. Cuts, losses and delays on one link add up, and each is undone separately. Each
-link has its own random stream, so a fault on one link does not change the random choices of the others.
+link has its own random stream, so a fault on one link does not change the random choices of the others. The messages
+of plugins have a second one. Otherwise a message without any effect would change the history.
 
 A cut affects the messages that would arrive while it lasts. A cut that ends before a message arrives does not affect
 it.
@@ -77,7 +78,7 @@ class Links:
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}
         self.extra_latency_us: dict[Link, int] = {}
-        self._pairs: dict[Link, Pair] = {}
+        self._pairs: dict[tuple[int, int, bool], Pair] = {}
         #: link -> the connections, each with a direction, that wait for its cut to end. Oldest first.
         self._waiting: dict[Link, dict[Sender, int]] = {}
         self.allows_idle_polls = simulation.takes_shortcuts
@@ -152,18 +153,19 @@ class Links:
                 self.cuts[link] = 1
                 self.uncut(*link)
 
-    def between(self, one: int, other: int) -> Pair:
+    def between(self, one: int, other: int, is_plugins: bool) -> Pair:
         """Return the link from one node to the other and the link back, and the `bits` of their random streams."""
-        pair = self._pairs.get((one, other))
+        pair = self._pairs.get((one, other, is_plugins))
         if pair is None:
             there, back = (one, other), (other, one)
-            pair = self._pairs[there] = (there, back), (self._stream(there).bits, self._stream(back).bits)
+            bits = self._stream(there, is_plugins).bits, self._stream(back, is_plugins).bits
+            pair = self._pairs[one, other, is_plugins] = (there, back), bits
         return pair
 
-    def loses(self, link: Link) -> bool:
+    def loses(self, link: Link, is_plugins: bool) -> bool:
         """Decide randomly whether a packet that arrives now is lost."""
         chance = self.loss.get(link, 0)
-        return chance > 0 and self._stream(link).below(1000) < chance
+        return chance > 0 and self._stream(link, is_plugins).below(1000) < chance
 
     def next_retransmission_us(self, sent_us: int, retries: int) -> int | None:
         """Return the time of the next retransmission of a packet first sent at `sent_us`, or None if none is left."""
@@ -176,5 +178,5 @@ class Links:
         """Return the time at which the sender's host gives up on a packet that never arrives."""
         return sent_us + self._retransmissions_us[retries]
 
-    def _stream(self, link: Link) -> Stream:
-        return self._simulation.streams(f"link {link[0]}>{link[1]}")
+    def _stream(self, link: Link, is_plugins: bool) -> Stream:
+        return self._simulation.streams(f"{'plugin ' if is_plugins else ''}link {link[0]}>{link[1]}")

@@ -17,6 +17,9 @@ from fencepost.model.kernel.process import Process
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER
 
+#: The channel of the messages that a plugin has defined.
+PLUGIN_CHANNEL = "plugin"
+
 
 class Network:
     """All nodes of one run and their connections."""
@@ -53,7 +56,8 @@ class Network:
         key = (client.node_id, destination, channel)
         connection = self._connections.get(key)
         if connection is None or not connection.alive or connection.client_incarnation != client.incarnation:
-            connection = self._connections[key] = Connection(self.links, client, self.nodes[destination])
+            connection = Connection(self.links, client, self.nodes[destination], channel == PLUGIN_CHANNEL)
+            self._connections[key] = connection
         if callback is None:
             connection.transmit(TO_SERVER, (MESSAGE, request))
             return

@@ -131,7 +131,11 @@ class Node(Process):
         timers = [entry for entry in backlog if not isinstance(entry, UnreadMessage)]
         messages = [entry for entry in backlog if isinstance(entry, UnreadMessage)]
         stream = self.simulation.streams(f"node {self.node_id}")
-        connections = stream.shuffled(list(dict.fromkeys(message.connection for message in messages)))
+        unread = dict.fromkeys(message.connection for message in messages)
+        of_plugins = [one for one in unread if isinstance(one, Connection) and one.is_plugins]
+        connections = stream.shuffled([one for one in unread if one not in of_plugins])
+        for one in of_plugins:  # they must not change the order of the others
+            connections.insert(self.simulation.streams(f"plugin node {self.node_id}").between(0, len(connections)), one)
         reading_order = {connection: position for position, connection in enumerate(connections)}
         messages.sort(key=lambda message: reading_order[message.connection])
         for entry in [*timers, *messages] if stream.bits(1) else [*messages, *timers]:

@@ -16,7 +16,7 @@ The subclass in `connection` defines the items and what the receiver does with t
 from heapq import heappush
 from typing import Any
 
-from fencepost.model.kernel.links import RETRIES, Links
+from fencepost.model.kernel.links import RETRIES, Link, Links
 from fencepost.model.kernel.process import Process
 
 TO_SERVER, TO_CLIENT = 0, 1
@@ -36,6 +36,7 @@ class Transport:
     """One TCP connection between two incarnations of nodes.
 
     alive: the connection is open, so data can be sent.
+    is_plugins: it carries a plugin's own messages.
     lost: no more data can arrive.
     opened_us: when the handshake reached the server.
     routes: the directed link for each direction.
@@ -51,6 +52,7 @@ class Transport:
         "alive",
         "client",
         "client_incarnation",
+        "is_plugins",
         "links",
         "lost",
         "opened_us",
@@ -59,13 +61,14 @@ class Transport:
         "server_incarnation",
     )
 
-    def __init__(self, links: Links, client: Process, server: Process) -> None:
+    def __init__(self, links: Links, client: Process, server: Process, is_plugins: bool) -> None:
         self.links = links
+        self.is_plugins = is_plugins
         self.client = client
         self.client_incarnation = client.incarnation
         self.server = server
         self.server_incarnation = server.incarnation
-        self.routes, self._random_bits = links.between(client.node_id, server.node_id)
+        self.routes, self._random_bits = links.between(client.node_id, server.node_id, is_plugins)
         self.alive = True
         self.lost = False
         self.opened_us = -1
@@ -98,7 +101,7 @@ class Transport:
             return
         outbound, inbound = self.routes
         is_cut = links.cuts and (outbound in links.cuts or inbound in links.cuts)
-        if not server.powered or is_cut or (links.loss and (links.loses(outbound) or links.loses(inbound))):
+        if not server.powered or is_cut or (links.loss and (self._loses(outbound) or self._loses(inbound))):
             if not retries:
                 held.append(_SYN)
             if retries > _SYN_RETRIES:
@@ -130,6 +133,9 @@ class Transport:
         links = self.links
         extra_us = links.extra_latency_us.get(self.routes[direction], 0) if links.extra_latency_us else 0
         return links.latency_us + self._random_bits[direction](links.jitter_bits) + extra_us
+
+    def _loses(self, link: Link) -> bool:
+        return self.links.loses(link, self.is_plugins)
 
     def transmit(self, direction: int, item: Item) -> None:
         """Send an item."""
@@ -165,7 +171,7 @@ class Transport:
             self._held_since_us[direction] = links.scheduler.now_us
         if route in links.cuts:
             links.wait(route, self, direction)
-        elif links.loses(route):
+        elif self._loses(route):
             self.resend(direction)
         else:
             return False

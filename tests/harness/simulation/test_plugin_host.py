@@ -47,6 +47,25 @@ def test_a_message_is_copied_answered_and_dropped_by_a_fault(mode: str, capsys: 
     assert printed_by(source, [isolate], capsys, mode) == ["[1] 2 []", "None 3 []"]
 
 
+@pytest.mark.parametrize("call", ["send(self.host.node_id % 3 + 1, Ping([]), lambda _: None)", "write_file('mine', 1)"])
+def test_messages_and_files_without_an_effect_make_no_difference(call: str) -> None:
+    source = f"""{STARTS}  self.host.answer(Ping, lambda *_: 1)
+  self.host.set_timer("50ms", self._repeat)
+ def _repeat(self): self.host.{call}; self.host.set_timer("50ms", self._repeat)"""
+    pause = {"kind": "pause", "at": "500ms", "duration": "300ms", "target": "leader orders-0"}
+    loss = {
+        "kind": "loss",
+        "at": "1500ms",
+        "duration": "1s",
+        "target": "broker 2",
+        "others": "brokers",
+        "loss_per_mille": 300,
+    }
+    result = run_with(source, faults=[pause, *KILL, loss])
+    assert result.verdict == "unknown"
+    assert "Mine never decided differently from Kafka" in result.gaps[0].message
+
+
 def test_a_node_observes_only_its_own_messages_and_shares_its_state(capsys: pytest.CaptureFixture[str]) -> None:
     source = (
         STARTS
