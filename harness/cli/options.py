@@ -108,10 +108,12 @@ BROKER_SETTINGS = (
     ),
 )
 ZOOKEEPER_PROPERTIES = Option("--zookeeper-properties", PATH, "A zookeeper.properties (zoo.cfg) file.")
+#: With this value, `--bug` takes the bugs and changes out of a stored run.
+NO_BUG = "none"
 BUG = Option(
     "--bug bugs",
     Name("id", completion.bug_ids, "KAFKA-1211"),
-    "Switch on a known bug of the cluster (see `fencepost bugs`).",
+    "Switch on a known bug of the cluster (see `fencepost bugs`). `none` takes a stored run's bug or change out.",
     multiple=True,
 )
 MODEL = (

@@ -20,7 +20,7 @@ from fencepost.harness.cli.configuration_files import (
 )
 from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.option_effects import bug_notes, check_effects
-from fencepost.harness.cli.options import DEFAULT_CLIENTS, remark
+from fencepost.harness.cli.options import DEFAULT_CLIENTS, NO_BUG, remark
 from fencepost.harness.cli.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.simulation.line_times import long_enough
@@ -211,6 +211,8 @@ def _spec(
     shape = _with_racks(shape_of(options, mode, configuration, options.clients), configuration)
     check_selection(options.faults, mode, schedule is not None)
     check_duration(options.duration, "--duration")
+    if NO_BUG in options.bugs and len(set(options.bugs)) > 1:
+        raise InputError(f"--bug {NO_BUG} cannot be combined with another --bug; leave one of them out")
     brokers, producers = configuration.cluster.given, configuration.producers
     if mode != "kraft":
         brokers.set_aside(TIERED_BROKERS)
@@ -224,7 +226,7 @@ def _spec(
         properties=brokers.modelled,
         topic_config=configuration.topics.modelled,
         consumer_config=configuration.old_consumers.modelled,
-        bugs=tuple(dict.fromkeys(options.bugs)),
+        bugs=tuple(dict.fromkeys(bug for bug in options.bugs if bug != NO_BUG)),
         excuses=not options.no_excuses,
         faults=None if schedule is None else schedule.stored,
         zookeeper_properties=configuration.ensemble.modelled,
@@ -347,6 +349,8 @@ def _with_schedule(
         spec, notes = with_stored_run(
             spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
         )
+        if NO_BUG in options.bugs:
+            spec = replace(spec, bugs=(), plugins=tuple(plugin for plugin in spec.plugins if not plugin.changes))
         is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
         notes += [another_run(source, "--transaction-version")] if is_other else []
         if spec.with_release(options.kafka_version) != spec:

@@ -1,4 +1,4 @@
-"""`fencepost convert`: writes a history as EDN or JSON Lines, or a run for a trace viewer."""
+"""`fencepost convert`: writes a history as text, EDN or JSON Lines, or a run as a test or for a trace viewer."""
 
 import io
 import sys
@@ -16,7 +16,7 @@ from fencepost.harness.cli.options import (
     declared,
     memory_error_as_input_error,
 )
-from fencepost.harness.cli.values import PATH, Choice, FileOrName
+from fencepost.harness.cli.values import PATH, TIME, Choice, FileOrName, IntRange, Text
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError
@@ -24,6 +24,7 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import NameMapping, mapping_of
 
 if TYPE_CHECKING:
+    from fencepost.harness.results.report.writing import CheckedRun
     from fencepost.histories.foreign.operations import HistoryOp
 
 T = TypeVar("T")
@@ -31,6 +32,7 @@ T = TypeVar("T")
 #: The output formats for histories. `VIEWERS` has those for whole runs.
 WRITTEN = ("edn", "jsonl")
 VIEWERS = ("perfetto", "shiviz")
+TEXT, PYTEST = "text", "pytest"
 #: Other programs write these formats too, so no existing file is replaced.
 _CONVERTED = OutputKind("a converted history", None)
 
@@ -42,35 +44,50 @@ class ConvertOptions(Options):
     format: str | None = None
     field: tuple[str, ...]
     function: tuple[str, ...]
+    from_us: int | None = None
+    until_us: int | None = None
+    node: int | None = None
+    key: str | None = None
 
 
-@click.command(short_help="Convert a history to EDN or JSON Lines, or a run to a trace.")
+@click.command(short_help="Write a run as readable text, a regression test, EDN or a trace.")
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
-@Option("--to", Choice((*WRITTEN, *VIEWERS)), "The format to write.", required=True)
+@Option("--to", Choice((TEXT, PYTEST, *WRITTEN, *VIEWERS)), "The format to write.", required=True)
 @Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")
+@Option("--from from_us", TIME, "With --to text: leave out earlier events.")
+@Option("--until until_us", TIME, "With --to text: leave out later events.")
+@Option("--node", IntRange(0, 2, "id"), "With --to text: only the events of this node.")
+@Option("--key", Text("KEY"), "With --to text: only the events of this partition, topic, group or other key.")
 @declared(*shared.HISTORY_FORMAT)
 @reads(ConvertOptions)
 def convert(options: ConvertOptions) -> int:
-    """Write a history as EDN or JSON Lines, or a run for another viewer.
+    """Write a run as readable text or as a regression test, or a history for other tools.
 
     \b
+    fencepost convert store/kraft-7 --to text --from 3s --key orders-0 | less
+    fencepost convert store/kraft-7-shrunk --to pytest -o test_lost_record.py
     fencepost convert store/kraft-7 --to edn -o kraft-7.edn
     zcat history.edn.gz | fencepost convert - --to jsonl
     fencepost convert store/kraft-7 --to perfetto -o kraft-7.json
 
-    The input can be anything that `fencepost check` reads. Events are sorted by time, and the EDN is what Knossos, Elle
-    and Jepsen read. For a Fencepost run, EDN and JSON Lines have only the clients' operations. Perfetto
+    The text has one event in each line; compare two runs with `diff`. The test repeats a simulated run, and fails as
+    that did. Shrink the run first, so that the test is short.
+
+    For EDN and JSON Lines, the input can be anything that `fencepost check` reads. Events are sorted by time, and the
+    EDN is what Knossos, Elle and Jepsen read. Of a Fencepost run, these two have only the clients' operations. Perfetto
     (ui.perfetto.dev) and ShiViz show the whole run.
     """
     if options.output is not None:
         require_directory(options.output, "the output")
         check_output(options.output, _CONVERTED, "--output")
-    if options.to in VIEWERS:
+    if options.to != TEXT and (options.from_us, options.until_us, options.node, options.key) != (None,) * 4:
+        raise InputError(f"--to {options.to}: --from, --until, --node and --key are for --to text; leave them out")
+    if options.to not in WRITTEN:
         if options.field or options.function:
             raise InputError(
                 f"--to {options.to}: --field and --function are for --to edn and --to jsonl; leave them out"
             )
-        return _write_for_viewer(options.history, options.to, options.output)
+        return _write_run(options)
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
@@ -106,19 +123,40 @@ def convert(options: ConvertOptions) -> int:
     return 0
 
 
-def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
+def _write_run(options: ConvertOptions) -> int:
     from fencepost.harness.results.report.perfetto import write_perfetto
+    from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
     from fencepost.harness.results.report.shiviz import write_shiviz
     from fencepost.harness.results.report.writing import read_with_results
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import RUN, format_of
 
+    history, to, output = options.history, options.to, options.output
     if str(history) == "-" or format_of(history) not in (RUN, None):
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
-        _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
+        if to == PYTEST:
+            _write(write_regression_test, spec_for_test(history), output)
+        elif to == TEXT:
+            _write_text(read_with_results(history, {}), options)
+        else:
+            _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
     return 0
+
+
+def _write_text(run: "CheckedRun", options: ConvertOptions) -> None:
+    from fencepost.harness.results.terminal.event_lines import EventFilter, event_line
+    from fencepost.harness.runtime.text.words import NodeNames
+
+    selected = EventFilter(options.from_us, options.until_us, options.node, options.key)
+    events, names = list(filter(selected.matches, run.events)), NodeNames(run.header)
+    if not events:
+        raise InputError(f"{options.history}: no event matches; leave out --from, --until, --node or --key")
+    lines = (f"{event_line(event, names)}\n" for event in events)
+    _write(lambda text, file: file.writelines(text), lines, options.output)
+    for note in run.notes:
+        say(f"note: {note}", err=True)
 
 
 def _write(write: Callable[[T, IO[str]], None], operations: T, output: Path | None) -> None:

@@ -17,7 +17,7 @@ from fencepost.harness.results.debugger.positions import Position, Positions, ha
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.views import print_messages
 from fencepost.harness.results.debugger.what_if import WhatIfResult
-from fencepost.harness.results.terminal.replay_output import plain
+from fencepost.harness.results.terminal.event_lines import numbered_lines, plain
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_explanation
 from fencepost.harness.results.violations.explanation import Step
@@ -84,6 +84,13 @@ class Answers:
             self._printer.listed(
                 "handler", [f"{handler.function} ({handler.file}:{handler.line})" for handler in handlers]
             )
+
+    def events(self, position: Position, each_side: int) -> None:
+        """Print the events around a position. The last one up to it is marked."""
+        first = max(0, position.events - 1 - each_side)
+        events = self._run.events[first : position.events + each_side]
+        for index, line in enumerate(numbered_lines(events, self._history_index.names), first):
+            self._printer.line(f"{'>' if index == position.events - 1 else ' '} {line}", hang=24)
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""

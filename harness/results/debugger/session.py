@@ -34,6 +34,8 @@ from fencepost.model.raft.metadata_log import LOG_FILE
 
 #: The default number of causes that `why` prints.
 _CAUSES = 6
+#: The default number of events that `events` prints on each side.
+_EVENTS = 5
 #: The width of the usage column in `help`.
 _USAGE = 34
 _MOMENTS = ("violation", "start", "end")
@@ -97,6 +99,7 @@ class Session:
                 "[N]", "go to a step that `why` lists, or the next, and name the model's handler", self._go_to_step
             ),
             "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
+            "events": Command("[N]", "list the N events before and after this position", self._events),
             "metadata": Command(
                 "[NODE] [WORD]...", "list a node's metadata; by default the controller's", self._metadata
             ),
@@ -363,6 +366,11 @@ class Session:
         assert at is not None
         violation = self._violations.get(at.index) if isinstance(at, Event) else None
         self._answers.why(at, violation, int(words[0]) if words else _CAUSES)
+
+    def _events(self, words: Sequence[str]) -> None:
+        if words and not words[0].isdecimal():
+            raise InputError(f"events {words[0]:.60}: give the number of events, such as events 20")
+        self._answers.events(self.position, int(words[0]) if words else _EVENTS)
 
     def _messages(self, words: Sequence[str]) -> None:
         self._answers.messages(self.position, words)

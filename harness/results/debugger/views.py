@@ -11,7 +11,7 @@ from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.tiers import stored_words
 from fencepost.harness.results.debugger.positions import Positions
 from fencepost.harness.results.debugger.transactions import coordinated, print_open_transactions, print_transactions
-from fencepost.harness.results.terminal.replay_output import facts
+from fencepost.harness.results.terminal.event_lines import facts
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState

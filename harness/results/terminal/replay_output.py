@@ -10,6 +10,7 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 
 from typing import TYPE_CHECKING, Any
 
+from fencepost.harness.results.terminal.event_lines import facts, numbered_lines, plain
 from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_difference, add_message, rules_words
@@ -18,7 +19,6 @@ from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
-from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -124,7 +124,7 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
     add_verdict(screen, results, label="stored   ")
     names = NodeNames(result.header)
-    screen.quote("events", [event_words(event, names).strip() for event in result.breaking])
+    screen.quote("events", map(str.strip, numbered_lines(result.breaking, names)))
 
 
 def moment_data(moment: "Moment") -> dict[str, Any]:
@@ -168,40 +168,5 @@ def print_moment(moment: "Moment") -> None:
         page.table(("partition", "node", *(fact.replace("_", " ") for fact in _PARTITION_FACTS)), sorted(rows))
     page.line()
     page.line("last events")
-    for event in moment.last_events:
-        page.line(f"  {event_words(event, names)}", hang=24)
-
-
-def event_words(event: Event, names: NodeNames) -> str:
-    """Format an event as one line."""
-    who = f"process {event.process}" if event.process is not None else "nemesis"
-    if event.node is not None:
-        who = names(event.node)
-    facts = (event.key, event.error, event.epochs, event.value)
-    about = " ".join(plain(fact) for fact in facts if fact is not None)
-    return f"{event.index:>7}  {seconds(event.time_us):>12}  {who:<14} {event.type} {event.f} {about[:140]}"
-
-
-def facts(state: dict[str, Any]) -> str:
-    """Format a component's state as one line. Digests, and values that are false or empty, are left out."""
-    return ", ".join(
-        f"{name.replace('_', ' ')} {plain(value)}"
-        for name, value in state.items()
-        if _is_shown(value) and name != "digest"
-    )
-
-
-def _is_shown(value: Any) -> bool:
-    return value is not False and value not in ([], {})
-
-
-def plain(value: Any) -> str:
-    """Format a value of a node's state briefly."""
-    if value is None:
-        return "-"
-    if isinstance(value, dict):
-        return f"({facts({str(name): item for name, item in value.items()})})"
-    if isinstance(value, list | tuple):
-        return f"[{', '.join(plain(item) for item in value)}]"
-    text = str(value)
-    return f"{text[:12]}..." if len(text) > 40 and text.isalnum() else text
+    for line in numbered_lines(moment.last_events, names):
+        page.line(f"  {line}", hang=24)

@@ -1,0 +1,69 @@
+"""Write a stored simulated run as a test for pytest.
+
+Whatever comes from the run is written as a Python literal, so it cannot become code.
+"""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import IO, Any
+
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.errors import InputError
+
+_TEST = '''\
+"""A regression test from a run of Fencepost. Take out the bug or the plugin, and it should pass."""
+
+from dataclasses import replace
+
+from fencepost import run, spec_from_data
+
+BUGS = {bugs!a}
+#: Known flaws of Kafka. None is the repaired model.
+FLAWS = {flaws!a}
+#: Paths from the directory in which pytest runs. These files are executed.
+PLUGINS = {plugins!a}
+
+
+def test_the_run_breaks_no_rule():
+    spec = replace(spec_from_data(RUN, __file__), bugs=BUGS, flaws=FLAWS).with_plugins(PLUGINS)
+    result = run(spec)
+    broken = [f"{{one.rule}}: {{one.message}}" for checker in result.results for one in checker.violations]
+    assert result.verdict == "valid", broken[:1] or result.evidence.gaps
+
+
+RUN = {{
+{data}}}
+'''
+#: These fields of a spec are constants of the test, or do not affect the run.
+_ELSEWHERE = ("bugs", "flaws", "plugins", "user_rules", "sources")
+
+
+def spec_for_test(run_directory: Path) -> RunSpec:
+    """Read the spec of a stored run. Raises InputError if a test cannot repeat that run."""
+    if "application" in stored_results(run_directory):
+        raise InputError(f"{run_directory}: this run tested a program; use the `retest` command of its result")
+    spec = stored_spec(run_directory)
+    if spec.user_rules and not spec.plugins:
+        raise InputError(f"{run_directory}: its own rules were not stored; put them into a plugin, and run it again")
+    return spec
+
+
+def write_regression_test(spec: RunSpec, file: IO[str]) -> None:
+    """Write a test that repeats the run, and passes only if that is VALID."""
+    data = {name: value for name, value in spec.to_data().items() if name not in _ELSEWHERE}
+    plugins = tuple(plugin.file for plugin in spec.plugins)
+    flaws = None if spec.flaws is None else tuple(spec.flaws)
+    file.write(_TEST.format(bugs=tuple(spec.bugs), flaws=flaws, plugins=plugins, data=_entries(data)))
+
+
+def _entries(data: Mapping[str, Any]) -> str:
+    """Return the entries of a dictionary's literal, with a line for each fault and each operation."""
+    lines = []
+    for name, value in data.items():
+        if name in ("faults", "workload") and value:
+            lines += [f"{name!a}: [", *(f"    {item!a}," for item in value), "],"]
+        else:
+            lines.append(f"{name!a}: {value!a},")
+    return "".join(f"    {line}\n" for line in lines)
