@@ -136,7 +136,8 @@ class ReplicaFetcher(Component):
         )
 
     def _take(self, partition: Partition, request: FetchRequest, answer: FetchResponse) -> None:
-        if answer.error == errors.FENCED_LEADER_EPOCH:
+        # Kafka retries if it already has a newer epoch, also before KAFKA-18991 (onPartitionFenced).
+        if answer.error == errors.FENCED_LEADER_EPOCH and request.current_leader_epoch == partition.leader_epoch:
             partition.fetching_stopped = True
         elif answer.error == errors.OFFSET_OUT_OF_RANGE and answer.diverging is not None:
             if partition.log.end_offset < answer.log_start_offset:
