@@ -72,10 +72,11 @@ at least one must pass. A run is accepted only if all of this holds:
 
 - Each rule that it broke was traced to accepted flaws, in this very run.
 - None of these rules breaks without those flaws, or with three other seeds of the repaired model.
-- If it has a `--bug` or a plugin's change, or other flaws and several violations of a rule, then the accepted flaws
-  alone break the same rules on the same partitions and groups.
+- If it has a `--bug`, a plugin's change or other flaws, then the accepted flaws alone break the same rules on the same
+  partitions and groups.
 
-So a run in which a flaw merely could be the cause still fails, and each failing run costs at least six more.
+So a run in which a flaw merely could be the cause still fails, and the line `doubtful` names it. Each failing run costs
+at least six more.
 
 ### How a flaw is named
 

@@ -54,10 +54,24 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
             shown = Shown.ALWAYS if breach.kind is GUARANTEE and is_worst else Shown.VERBOSE
             screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, shown=shown)
             screen.command("replay", replay_of(breach.outcome), shown)
+    if doubtful := doubtful_runs(campaign):
+        why = "further runs did not show that accepted flaws are the only cause, or a check was incomplete"
+        screen.listed("doubtful", [f"{joined(doubtful)} not accepted: {why}"])
     flaws = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
     screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in flaws.items()], Shown.VERBOSE, hang=2)
     if flaws:
         screen.command("about", f"fencepost bugs show {next(iter(flaws))}")
+
+
+def doubtful_runs(campaign: Campaign) -> list[str]:
+    """Return the names of the listed runs that fail although `--accept` names every flaw behind them."""
+    accepted = set(campaign.config.accepted)
+
+    def is_doubtful(outcome: SeedOutcome) -> bool:
+        covered = {one.rule for one in outcome.violations if one.flaws and {f["id"] for f in one.flaws} <= accepted}
+        return not outcome.is_accepted and covered == {one.rule for one in outcome.violations}
+
+    return list(dict.fromkeys(one.outcome.name for one in campaign.broken.worst_first() if is_doubtful(one.outcome)))
 
 
 def add_broken_guarantees(screen: Screen, campaign: Campaign, explained: str | None) -> None:

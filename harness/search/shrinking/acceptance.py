@@ -11,6 +11,7 @@ from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.as_released import exact_release
 from fencepost.harness.simulation.plugin_use import without_changes
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
@@ -66,10 +67,9 @@ def _has_no_other_cause(result: RunResult, accepted: Collection[str]) -> bool:
     broken = {rule for rule, _ in subjects}
     own = tuple(flaw for flaw in spec.flaws or () if flaw in accepted)
     others = tuple(flaw for flaw in spec.flaws or () if flaw not in accepted)
-    released = replace(without_changes(spec), bugs=(), flaws=own)
-    has_additions = replace(released, flaws=spec.flaws) != spec
-    needs_witness = has_additions or (others and len(subjects) > len(broken))
-    if needs_witness and not set(subjects) <= set(_subjects(run(released, is_one_of_many=True))):
+    # A baseline has no shortcuts, so its timing would differ from that of a run without changes.
+    released = replace(without_changes(spec) if change_names(spec.plugins) else spec, bugs=(), flaws=own)
+    if released != spec and not set(subjects) <= set(_subjects(run(released, is_one_of_many=True))):
         return False
     # The repaired model has the flaws that checkers recognise, so their violations would recur.
     recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}

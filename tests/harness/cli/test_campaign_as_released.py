@@ -9,13 +9,14 @@ from command_line import Command, in_process
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
+from fencepost.harness.cli.commands.broken_rules_output import doubtful_runs
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
-from fencepost.harness.search.shrinking import attribution
+from fencepost.harness.search.shrinking import acceptance, attribution
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -79,6 +80,29 @@ def test_a_repaired_campaign_names_the_guarantees_that_a_broken_mechanism_led_to
 )
 def test_only_the_flaw_behind_a_failure_accepts_it(names: list[str], expected: bool) -> None:
     assert is_accepted(flawed("REASSIGNMENT-STUCK"), *names) == expected
+
+
+@pytest.mark.parametrize(("name", "alone"), [("known", []), ("REASSIGNMENT-STUCK", [("REASSIGNMENT-STUCK",)])])
+def test_accepted_flaws_are_tried_alone_only_beside_others_and_with_the_same_settings(
+    monkeypatch: pytest.MonkeyPatch, name: str, alone: list[tuple[str, ...]]
+) -> None:
+    reruns = []
+    monkeypatch.setattr(acceptance, "run", lambda spec, **more: reruns.append(spec) or run(spec, **more))
+    assert is_accepted(spec := flawed("REASSIGNMENT-STUCK"), name)
+    assert [one.flaws for one in reruns if "REASSIGNMENT-STUCK" in one.flaws] == alone
+    assert all(one.properties == spec.properties for one in reruns)
+
+
+@pytest.mark.parametrize(("accepted", "named"), [("REASSIGNMENT-STUCK", ["seed 0"]), ("ISR-EQUAL-EPOCH", [])])
+def test_a_run_that_fails_with_only_accepted_flaws_is_named_as_doubtful(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, accepted: str, named: list[str]
+) -> None:
+    monkeypatch.setattr(acceptance, "_has_no_other_cause", lambda *_: False)
+    campaign = Campaign(
+        CampaignConfig(SimulatedSeeds(flawed("REASSIGNMENT-STUCK")), 0, 1, 1, tmp_path, accepted=(accepted,))
+    )
+    campaign.add(simulate_seed(campaign.config, 0, Guidance()))
+    assert (campaign.count("invalid"), doubtful_runs(campaign)) == (1, named)
 
 
 def test_a_bug_is_not_accepted_beside_a_flaw() -> None:
