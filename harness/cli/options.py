@@ -13,7 +13,8 @@ from click.core import ParameterSource
 from fencepost.harness.cli import completion
 from fencepost.harness.cli.help import SpelledOnce
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, OpenChoice, Text
-from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.run_options.given import DEFAULT_CLIENTS, DEFAULT_STORE
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
 
@@ -23,8 +24,6 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 Command = TypeVar("Command", bound=Callable[..., Any])
-DEFAULT_STORE = Path("store")
-DEFAULT_CLIENTS = 6
 DEFAULT_BRANCHES = 16
 
 
@@ -108,8 +107,6 @@ BROKER_SETTINGS = (
     ),
 )
 ZOOKEEPER_PROPERTIES = Option("--zookeeper-properties", PATH, "A zookeeper.properties (zoo.cfg) file.")
-#: With this value, `--bug` takes the bugs and changes out of a stored run.
-NO_BUG = "none"
 BUG = Option(
     "--bug bugs",
     Name("id", completion.bug_ids, "KAFKA-1211"),
@@ -337,12 +334,6 @@ def memory_error_as_input_error(history: Path) -> Iterator[None]:
 
 
 # --- what the user typed ----------------------------------------------------------------------------------------------
-
-
-def remark(*lines: str) -> None:
-    """Print remarks about the input on stderr."""
-    for line in lines:
-        say(f"fencepost: {line}", err=True)
 
 
 def typed_parameters(names: Collection[str]) -> list[click.Parameter]:

@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +23,7 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, clusters_that_ran
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
@@ -294,6 +296,13 @@ class Campaign:
             yield from self.outcomes.values()
         else:
             yield from self.journal.read(with_claims)
+
+    @cached_property
+    def cluster(self) -> ClusterUnderTest:
+        """The simulated clusters that ran. Read it when the campaign has ended."""
+        seeds = (outcome.seed for outcome in self.all_outcomes(with_claims=False))
+        # The cases of a sweep share one seed.
+        return clusters_that_ran(self.config.spec, seeds if self.config.seeds else [self.config.spec.seed])
 
     @property
     def unchecked(self) -> list[dict[str, Any]]:

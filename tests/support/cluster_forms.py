@@ -7,7 +7,7 @@ import pytest
 from command_line import spec_of
 
 from fencepost.harness.advice.cluster.deployment import deployment_of
-from fencepost.harness.cli.run_spec import RunOptions
+from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.histories.errors import InputError
 
 SECRET = "hunter2"

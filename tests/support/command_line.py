@@ -8,10 +8,10 @@ import click
 import pytest
 
 from fencepost.harness.cli import entry
-from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.options import BOOTSTRAP_SERVER, COMMAND_CONFIG, SIMULATED_RUN, declared
-from fencepost.harness.cli.run_spec import RunOptions, build_spec
 from fencepost.harness.results.terminal import progress
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import RunOptions, build_spec
 
 #: Takes arguments; gives the exit code, stdout and stderr.
 Command = Callable[..., tuple[int, str, str]]

@@ -3,9 +3,9 @@
 import json
 from pathlib import Path
 
-from fencepost.harness.cli.given import SimulationOptions
-from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.simulation.spec import RunSpec
 
 

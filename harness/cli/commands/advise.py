@@ -16,7 +16,6 @@ import click
 
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import SimulationOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -26,6 +25,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
 from fencepost.harness.cluster_files.described.facts import FactName
+from fencepost.harness.run_options.given import SimulationOptions, reads
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from fencepost.harness.advice.assessing.assessment import AssessmentOptions
     from fencepost.harness.advice.cluster.subjects import AdviceSubject
     from fencepost.harness.advice.retention.forecast import RetentionForecast
-    from fencepost.harness.cli.run_spec import RunOptions
     from fencepost.harness.cluster_files.described.description import Description
+    from fencepost.harness.run_options.run_spec import RunOptions
 
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
 _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
@@ -170,8 +170,8 @@ def advise(options: AdviseOptions) -> int:
     """
     from fencepost.harness.advice.planned.migration_progress import is_in_progress
     from fencepost.harness.cli.commands import advise_input, migration_advice, planned_advice
-    from fencepost.harness.cli.configuration_files import describe_cluster
-    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.run_options.configuration_files import describe_cluster
+    from fencepost.harness.run_options.run_spec import build_spec
 
     options = replace(options, cluster_file=(*options.cluster_file, *options.paths))
     form = "json" if options.as_json else options.form
@@ -222,10 +222,10 @@ def advise(options: AdviseOptions) -> int:
 def _advise_planned(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.advice.planned.rehearsal import rehearse
     from fencepost.harness.cli.commands import planned_advice
-    from fencepost.harness.cli.configuration_files import describe_cluster
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.configuration_files import describe_cluster
 
     refuse(
         (*_OF_TABLE, "show_input", "migration", "bootstrap_server", "mode"),
@@ -248,13 +248,13 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.advice.fixes.remedies import remedies_of, with_fitting_limits
     from fencepost.harness.advice.planned import migration_progress
     from fencepost.harness.cli.commands import advise_input, advise_output, advise_patch, planned_advice, shrink_output
-    from fencepost.harness.cli.configuration_files import describe_cluster, named
-    from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.configuration_files import describe_cluster, named
+    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.simulation import release_defaults
     from fencepost.harness.simulation.as_released import model_of
     from fencepost.model.configuration.effective import SHORTENED_BY
@@ -360,8 +360,8 @@ def _rows(option: str, texts: Iterable[str]) -> tuple[str, ...]:
 def _forecast(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "RetentionForecast":
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
     from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
-    from fencepost.harness.cli.configuration_files import named
     from fencepost.harness.cluster_files.described.volumes import quantity_bytes
+    from fencepost.harness.run_options.configuration_files import named
 
     def topics(option: str, texts: Iterable[str]) -> list[str]:
         found = [topic.strip() for given in texts for topic in given.split(",")]

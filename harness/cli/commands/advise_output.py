@@ -27,12 +27,12 @@ from fencepost.harness.advice.wording.words import Section
 from fencepost.harness.cli.options import (
     typed_command,
 )
-from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.cluster_files.described.facts import NotApplied
 from fencepost.harness.cluster_files.described.placement import weak_lines
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase
+from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer

@@ -15,9 +15,9 @@ from fencepost.harness.advice.answer.screen import WIDTH
 from fencepost.harness.advice.fixes.patch.diff import root_of, unified_diff
 from fencepost.harness.advice.fixes.patch.setting_edits import Given
 from fencepost.harness.cli.commands.advise_output import Answer
-from fencepost.harness.cli.configuration_files import Configuration
 from fencepost.harness.cluster_files.described.slots import lines_slot
 from fencepost.harness.cluster_files.reading.forms import Form, recognize
+from fencepost.harness.run_options.configuration_files import Configuration
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.text.plurals import count

@@ -24,16 +24,16 @@ from fencepost.harness.cli.commands.application_kind import (
     with_quick_settled,
 )
 from fencepost.harness.cli.commands.application_options import ApplicationOptions, ExecOptions
-from fencepost.harness.cli.given import reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
     refuse,
-    remark,
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
+from fencepost.harness.run_options.given import reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:

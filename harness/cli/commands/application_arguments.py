@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
 from fencepost.harness.cli.commands.application_options import ApplicationOptions, ExecOptions
 from fencepost.harness.cli.options import (
-    remark,
     typed_parameters,
 )
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.faults import Fault, at_time
@@ -67,7 +67,8 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
     """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
     from fencepost.harness.application.deployment.arguments import used_settings
     from fencepost.harness.application.results.client_bugs import read_bug_ids
-    from fencepost.harness.cli.configuration_files import (
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.run_options.configuration_files import (
         describe_cluster,
         mode_of,
         named,
@@ -75,7 +76,6 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
         shape_of,
         simulated_release,
     )
-    from fencepost.harness.results.runs.store import check_store
 
     if options.topic_config and not options.topics:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")

@@ -28,13 +28,13 @@ from fencepost.harness.cli.commands.application_options import ApplicationOption
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.commands.retest import Retest, narrowed_command
-from fencepost.harness.cli.options import refuse, remark
+from fencepost.harness.cli.options import refuse
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.runtime.pool import available_cpus
-from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced

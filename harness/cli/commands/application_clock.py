@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.skipped_waits import may_gain, why_not_skipped, with_skipped_waits
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
-from fencepost.harness.cli.options import refuse, remark, typed_parameters
+from fencepost.harness.cli.options import refuse, typed_parameters
+from fencepost.harness.runtime.text.plain import remark
 
 #: `--skip-waits` is suggested after runs that took this long, and used less than this share of one CPU.
 _LONG_S, _IDLE_SHARE = 45, 0.25

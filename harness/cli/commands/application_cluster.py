@@ -11,11 +11,11 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.cli.commands.application import CLUSTER, SCENARIO_LIST
 from fencepost.harness.cli.commands.application_arguments import read_deployment
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
-from fencepost.harness.cli.given import reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     declared,
 )
+from fencepost.harness.run_options.given import reads
 from fencepost.harness.runtime.text.plain import say
 
 if TYPE_CHECKING:

@@ -37,10 +37,11 @@ from fencepost.harness.cli.commands.application_file import file_of, options_in
 from fencepost.harness.cli.commands.application_init_output import show_discovery, show_draft
 from fencepost.harness.cli.commands.application_init_settings import command_line, masked, typed_settings
 from fencepost.harness.cli.commands.application_options import ExecOptions
-from fencepost.harness.cli.options import refuse, remark
+from fencepost.harness.cli.options import refuse
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.runtime.signals import interruptible
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 
 PlanOf = Callable[[ExecOptions, ConfigFile | None], Plan]

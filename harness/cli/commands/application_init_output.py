@@ -14,9 +14,14 @@ from fencepost.harness.application.discovery.project import Project
 from fencepost.harness.application.discovery.project_file import Draft
 from fencepost.harness.application.discovery.toml_lines import setting
 from fencepost.harness.cli.commands.application_options import ExecOptions
-from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, simulated_release
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.run_options.configuration_files import (
+    describe_cluster,
+    mode_of,
+    read_configuration,
+    simulated_release,
+)
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID
 from fencepost.histories.text.plurals import count

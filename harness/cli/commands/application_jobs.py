@@ -6,9 +6,9 @@ from fencepost.harness.application.deployment.run_records import RunRecord
 from fencepost.harness.application.processes.footprint import Footprint
 from fencepost.harness.application.running.plan import Plan
 from fencepost.harness.application.running.sharing import why_shared
-from fencepost.harness.cli.options import remark
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit, available_bytes, cpu_quota
 from fencepost.harness.runtime.pool import available_cpus
+from fencepost.harness.runtime.text.plain import remark
 
 #: A case may have a second instance, and the machine has other work.
 _MEMORY_SHARE = 0.4

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.cli.given import ClusterOptions, SearchOptions
+from fencepost.harness.run_options.given import ClusterOptions, SearchOptions
 
 if TYPE_CHECKING:
     from fencepost.harness.application.deployment.security import Users

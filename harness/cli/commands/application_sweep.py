@@ -33,10 +33,11 @@ from fencepost.harness.cli.commands.application_options import ApplicationOption
 from fencepost.harness.cli.commands.campaigns import run_cases
 from fencepost.harness.cli.commands.ending import Results, conclude
 from fencepost.harness.cli.commands.retest import Retest, narrowed_command
-from fencepost.harness.cli.options import refuse, remark
+from fencepost.harness.cli.options import refuse
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.durations import clock

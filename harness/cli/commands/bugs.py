@@ -7,7 +7,6 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import Options, VerdictOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -15,6 +14,8 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import FLAG, TIME, Name, Text
+from fencepost.harness.run_options.given import Options, VerdictOptions, reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.modes import Mode
 
@@ -109,7 +110,7 @@ def replay_bug(options: BugOptions) -> int:
     The run is checked and stored like any other, so `report` and `debug` can open it.
     """
     from fencepost.harness.cli.commands.runs import run_and_print
-    from fencepost.harness.cli.run_spec import RunOptions
+    from fencepost.harness.run_options.run_spec import RunOptions
     from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
     bug = _known(options.bug_id)
@@ -220,5 +221,5 @@ def _of_release(hunted: "list[KnownBug]", version: str, mode: Mode) -> "list[Kno
     if not fitting:
         raise InputError(f"--kafka-version {version}: that release lacks the mode or a feature of each of these bugs")
     if left_out := [bug.bug_id for bug in hunted if bug not in fitting]:
-        shared.remark(f"Kafka {release.name} lacks the mode or a feature of {', '.join(left_out)}; they are left out")
+        remark(f"Kafka {release.name} lacks the mode or a feature of {', '.join(left_out)}; they are left out")
     return fitting

@@ -23,7 +23,6 @@ from fencepost.harness.cli.commands.broken_rules_output import (
     add_broken_guarantees,
     harm_words,
 )
-from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
@@ -32,23 +31,22 @@ from fencepost.harness.results.analysis.coverage import checked_words, coverage_
 from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.analysis.skips import skip_counts
-from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import guarantees, output, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
+from fencepost.harness.run_options.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.runtime.text.words import joined, shape_words, workers_words
+from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import possible_faults, untested
-from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.harness.simulation.spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
 from fencepost.histories.text.durations import clock, duration
@@ -112,7 +110,7 @@ def print_campaign(
     warnings: about the user's settings that had no effect.
     shrunk: the minimal failure of each rule.
     """
-    screen, cluster = Screen(verbose=verbose), cluster_under_test(campaign.config.spec)
+    screen, cluster = Screen(verbose=verbose), campaign.cluster
     smallest = shrink_output.failures_of(shrunk or {})
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
@@ -167,7 +165,7 @@ def runs_words(campaign: Campaign) -> str:
     bugs = f", share groups{bugs}" if spec.workload_kind == SHARE else bugs
     bugs = f", tiered storage{bugs}" if spec.workload_kind == TIERED else bugs
     bugs = f", workload {spec.workload_kind}{bugs}" if names_own_workload(spec) else bugs
-    shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
+    shape = campaign.cluster.nodes
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"

@@ -16,7 +16,6 @@ from fencepost.harness.results.report.campaign.summary import (
     SeedResult,
     run_name,
 )
-from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
@@ -81,7 +80,7 @@ def _notes(campaign: Campaign) -> list[str]:
 
 def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     spec = campaign.config.spec
-    cluster = cluster_under_test(spec)
+    cluster = campaign.cluster
     overview.setup += [campaign_output.runs_words(campaign), *cluster.lines(with_generated=False)]
     if cluster.model is not None:
         overview.setup.append(f"The model is {cluster.model.words()}")

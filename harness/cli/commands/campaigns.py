@@ -19,20 +19,20 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import ModelOptions, SearchOptions, SimulationOptions, VerdictOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
     pools,
-    remark,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Text
+from fencepost.harness.run_options.given import ModelOptions, SearchOptions, SimulationOptions, VerdictOptions, reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.harness.cli.run_spec import RunOptions
+    from fencepost.harness.run_options.run_spec import RunOptions
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 
@@ -125,7 +125,7 @@ def campaign(options: CampaignOptions) -> int:
 
 def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
     """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
-    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 
@@ -144,8 +144,8 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
 
 def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
     """Return the same as `_seeds` for --sweep, after tracing the failovers."""
-    from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search.sweep.subject import FailoverSweep
     from fencepost.nemesis.generators.selection import ALL
 
@@ -274,11 +274,11 @@ def soak(options: SoakOptions) -> int:
     \b
     fencepost soak --mode zk --runs 500
     """
-    from fencepost.harness.cli.chosen_model import with_chosen_model
     from fencepost.harness.cli.commands import campaign_output, campaign_page, soak_output
-    from fencepost.harness.cli.plugin_option import with_plugins
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.chosen_model import with_chosen_model
+    from fencepost.harness.run_options.plugin_option import with_plugins
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds

@@ -17,11 +17,11 @@ from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.application import ACCEPT, CAMPAIGN, CLUSTER, REAL_KAFKA, SCENARIO_LIST, run_plan
 from fencepost.harness.cli.commands.application_arguments import read_deployment
 from fencepost.harness.cli.commands.application_options import ApplicationOptions
-from fencepost.harness.cli.given import reads
 from fencepost.harness.cli.help import GroupedCommand
-from fencepost.harness.cli.options import Option, declared, refuse, remark, typed_parameters
+from fencepost.harness.cli.options import Option, declared, refuse, typed_parameters
 from fencepost.harness.cli.values import FLAG, TIME, Choice, Text
-from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.run_options.given import reads
+from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:

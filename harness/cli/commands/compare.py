@@ -5,12 +5,12 @@ from pathlib import Path
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import Options, reads
 from fencepost.harness.cli.options import (
     Option,
     declared,
 )
 from fencepost.harness.cli.values import PATH, Name, Text
+from fencepost.harness.run_options.given import Options, reads
 from fencepost.histories.errors import EXIT_VALID, InputError, StoreError
 from fencepost.histories.text.suggestions import did_you_mean
 

@@ -6,8 +6,8 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.real import require_packages
-from fencepost.harness.cli.given import VerdictOptions, reads
 from fencepost.harness.cli.options import chosen_run
+from fencepost.harness.run_options.given import VerdictOptions, reads
 from fencepost.histories.errors import EXIT_CODES
 
 

@@ -10,13 +10,13 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import Options, reads
 from fencepost.harness.cli.options import (
     Option,
     declared,
     memory_error_as_input_error,
 )
 from fencepost.harness.cli.values import PATH, TIME, Choice, FileOrName, IntRange, Text
+from fencepost.harness.run_options.given import Options, reads
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import InputError

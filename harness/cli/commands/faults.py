@@ -7,8 +7,8 @@ from typing import Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import Options, reads
 from fencepost.harness.cli.values import Choice
+from fencepost.harness.run_options.given import Options, reads
 from fencepost.histories.errors import EXIT_VALID
 from fencepost.histories.modes import MODES, Mode
 from fencepost.nemesis.core.cluster import supports_mode

@@ -17,18 +17,18 @@ from fencepost.harness.advice.cluster.example import ExampleCluster
 from fencepost.harness.advice.wording import migration_words
 from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise_output import escaped
-from fencepost.harness.cli.configuration_files import mode_of_nodes
-from fencepost.harness.cli.given import ClusterOptions
 from fencepost.harness.cli.options import (
     pools,
     typed_command,
 )
-from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit
 from fencepost.harness.results.terminal.progress import ProgressDisplay
+from fencepost.harness.run_options.configuration_files import mode_of_nodes
+from fencepost.harness.run_options.given import ClusterOptions
+from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError

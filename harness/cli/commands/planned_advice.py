@@ -12,10 +12,7 @@ from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFail
 from fencepost.harness.advice.wording.migration_words import WORDS
 from fencepost.harness.advice.wording.words import Section
 from fencepost.harness.cli.commands.advise_output import markdown_lines, print_sections
-from fencepost.harness.cli.configuration_files import named
-from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cli.options import typed_command
-from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.cluster_files.reading.combined import read_cluster_files
@@ -23,6 +20,9 @@ from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase, write_junit
+from fencepost.harness.run_options.configuration_files import named
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer

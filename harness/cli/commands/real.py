@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import WorkloadOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -26,6 +25,7 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
+from fencepost.harness.run_options.given import WorkloadOptions, reads
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.text.plurals import count
@@ -97,9 +97,9 @@ def zookeeper(options: RealZooKeeperOptions) -> int:
     Updates must be linearizable, a session must never see older state than before, and locks must be exclusive. Plain
     reads may be stale.
     """
-    from fencepost.harness.cli.configuration_files import properties_of
     from fencepost.harness.cluster_files.reading.forms import Form
     from fencepost.harness.real.java.distributions import zookeeper_class_path
+    from fencepost.harness.run_options.configuration_files import properties_of
     from fencepost.harness.simulation.spec_checks import MAX_CLIENTS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
     from fencepost.model.configuration.shape import MAX_ZOOKEEPERS

@@ -15,7 +15,6 @@ from fencepost.harness.cli.commands import campaign_export, campaign_output, cam
 from fencepost.harness.cli.commands.application_output import with_reduced
 from fencepost.harness.cli.commands.campaigns import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.ending import Results, conclude
-from fencepost.harness.cli.given import SearchOptions
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import Shrinking
 from fencepost.harness.real.campaign.subject import RealSubject
@@ -23,6 +22,7 @@ from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.run_options.given import SearchOptions
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import FencepostError

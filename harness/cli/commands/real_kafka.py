@@ -25,22 +25,22 @@ from fencepost.harness.cli.commands.real import (
     run_and_report,
     stored_setup,
 )
-from fencepost.harness.cli.given import ClusterOptions, SearchOptions, WorkloadOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
     refuse,
-    remark,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
+from fencepost.harness.run_options.given import ClusterOptions, SearchOptions, WorkloadOptions, reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.harness.cli.configuration_files import Configuration
     from fencepost.harness.real.kafka.clients.choice import ClientChoice
     from fencepost.harness.real.run.lifecycle import RealTarget
+    from fencepost.harness.run_options.configuration_files import Configuration
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
@@ -154,10 +154,15 @@ def kafka(options: RealKafkaOptions) -> int:
 
 def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
     """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
-    from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, read_configuration, shape_of
     from fencepost.harness.real.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
+    from fencepost.harness.run_options.configuration_files import (
+        describe_cluster,
+        mode_of,
+        read_configuration,
+        shape_of,
+    )
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
@@ -230,9 +235,9 @@ def _mode_of_release(options: RealKafkaOptions) -> Mode | None:
 
 
 def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]":
-    from fencepost.harness.cli.configuration_files import read_configuration
     from fencepost.harness.cluster_files.described.description import Description
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
+    from fencepost.harness.run_options.configuration_files import read_configuration
 
     refuse([option.name for option in _MANAGED], "cannot be used with --bootstrap-server, which starts no servers")
     refuse(["jobs"], "cannot be used with --bootstrap-server, because the faults of one run would hit the others")
@@ -302,10 +307,10 @@ def class_path_for(options: ClusterOptions, mode: Mode) -> str:
 
 def _clients(options: RealKafkaOptions, given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":
     """Return the producers' settings, and the workload with the consumers' settings. Raises InputError."""
-    from fencepost.harness.cli.configuration_files import named
     from fencepost.harness.real.kafka.clients.choice import choose_clients, choose_share_clients
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
+    from fencepost.harness.run_options.configuration_files import named
 
     remark(*given.producers.remarks, *given.consumers.remarks)
     if codec := given.producers.items.get("compression.type"):

@@ -10,7 +10,6 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.given import Options, SimulationOptions, VerdictOptions, reads
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -19,12 +18,20 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Name, Text
-from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.run_options.given import (
+    DEFAULT_SEED,
+    DEFAULT_STORE,
+    Options,
+    SimulationOptions,
+    VerdictOptions,
+    reads,
+)
+from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, EXIT_VALID, InputError, StoreError
 from fencepost.histories.text.durations import read_duration
 
 if TYPE_CHECKING:
-    from fencepost.harness.cli.run_spec import RunOptions
+    from fencepost.harness.run_options.run_spec import RunOptions
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
@@ -50,9 +57,9 @@ def run(options: SimulationOptions) -> int:
     fencepost run --fault "pause active-controller for 20s"
     fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
     """
-    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.run_options.run_spec import build_spec
 
-    seed = 1 if options.seed is None else options.seed
+    seed = DEFAULT_SEED if options.seed is None else options.seed
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
     return run_and_print(run_options, options)
 
@@ -151,7 +158,7 @@ def replay(options: ReplayOptions) -> int:
         shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin")
         if (edits := edits_since(run_dir, options.plugins)) and options.at is None:
             return replay_edited(run_dir, options.plugins, options.as_json, options.verbose)
-        shared.remark(*(f"{edit}; this is the state with the new code" for edit in edits))
+        remark(*(f"{edit}; this is the state with the new code" for edit in edits))
     from fencepost.harness.results.runs import replay as replays
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -255,7 +262,7 @@ def report(options: ReportOptions) -> int:
         with ProgressDisplay() as watch:
             watch.begin(f"writing the report of {run_dir}")
             path = write_report(stored := stored_run(run_dir), options.output)
-        shared.remark(*stored.notes)
+        remark(*stored.notes)
         say(f"report   {shlex.quote(str(path))}")
     # --output names one file, and the run has the first claim to it.
     if summary is not None and not (shows_run and options.output):
@@ -293,7 +300,7 @@ def shrink(options: ShrinkOptions) -> int:
     from fencepost.harness.search.shrinking import shrink_run
 
     store = options.store
-    run_dir = chosen_run(options.run_dir, store or shared.DEFAULT_STORE)
+    run_dir = chosen_run(options.run_dir, store or DEFAULT_STORE)
     if store is None:
         store = run_dir.resolve().parent
         store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
@@ -309,7 +316,7 @@ def shrink(options: ShrinkOptions) -> int:
     if options.plugins:
         from fencepost.harness.cli.commands.plugin_replay import edits_since
 
-        shared.remark(*edits_since(run_dir, options.plugins))
+        remark(*edits_since(run_dir, options.plugins))
     with ProgressDisplay() as watch:
         shrunk = shrink_run(
             run_dir,
@@ -335,7 +342,7 @@ class ServeOptions(Options):
 
 
 @click.command(short_help="Show a store in the browser: runs, verdicts, reports.")
-@click.argument("store", metavar="[STORE]", type=PATH, default=shared.DEFAULT_STORE)
+@click.argument("store", metavar="[STORE]", type=PATH, default=DEFAULT_STORE)
 @Option("--host", Text("HOST"), "The address to listen on. Whoever reaches it can read the store.", default="127.0.0.1")
 @Option("--port", IntRange(0, 8484), "The port; 0 picks a free one.", default=8484)
 @reads(ServeOptions)

@@ -29,7 +29,6 @@ from fencepost.harness.application.virtual.stored_command import StoredCommand, 
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
 from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.application_output import add_reduced, shrunk_data
-from fencepost.harness.cli.options import remark
 from fencepost.harness.results.runs import replay as replays
 from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.terminal import output, replay_output
@@ -38,6 +37,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import interruptible
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, run_file

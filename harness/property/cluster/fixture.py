@@ -33,7 +33,7 @@ from fencepost.harness.property.cluster.marker import OPTIONS
 from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of_run
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
-from fencepost.harness.property.defaults import TOPICS, ClusterSettings
+from fencepost.harness.property.defaults import SIZES, TOPICS, ClusterSettings
 from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn, warn_of
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import check_topics
@@ -63,6 +63,8 @@ from fencepost.model.configuration.shape import Shape
 
 #: The maximum number of faults and of events in an error message, and the maximum length of their lines.
 _SHOWN, _LINE = 8, 200
+_OF_FILES = ("properties", "topic_config", "profile")
+_ALL_SETTINGS = frozenset(OPTIONS) - {"schedule"}
 #: The subjects that at least one example of a Hypothesis test must test.
 _FAULTS, _OPERATIONS = "faults", "operations"
 _EMPTY = "the generated schedule was empty; allow more examples, or larger ones"
@@ -281,8 +283,10 @@ class ClusterUnderTest:
     given: the marker's arguments that a generated case must leave as the spec has them; by default all.
     """
 
-    def __init__(self, spec: RunSpec, given: Iterable[str] = OPTIONS) -> None:
-        self.settings = ClusterSettings(spec, frozenset(given))
+    def __init__(self, spec: RunSpec, given: Iterable[str] = _ALL_SETTINGS) -> None:
+        # A generated case must not change a cluster that files describe.
+        named = frozenset(given)
+        self.settings = ClusterSettings(spec, named.union(SIZES, _OF_FILES) if "cluster_file" in named else named)
 
     @property
     def spec(self) -> RunSpec:
@@ -291,7 +295,7 @@ class ClusterUnderTest:
 
     @spec.setter
     def spec(self, spec: RunSpec) -> None:
-        self.settings = ClusterSettings(spec, frozenset(OPTIONS))
+        self.settings = ClusterSettings(spec, _ALL_SETTINGS)
 
     def __repr__(self) -> str:
         """The text that Hypothesis prints next to an example."""
@@ -339,6 +343,8 @@ class SteppedCluster(ClusterSteps):
 
     def __init__(self, settings: ClusterSettings, topics: Sequence[str]) -> None:
         check_topics(topics)
+        if "schedule" in settings.given:
+            raise InputError(f"{_test_name()}: the marker's schedule is a whole run; call `cluster.run()` instead")
         self._base, self.topics = settings.spec, tuple(topics)
         self._begin_steps("duration" in settings.given, skips_faults=False)
         self._test = context.test

@@ -35,7 +35,7 @@ from hypothesis.stateful import RuleBasedStateMachine, rule
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun, run_for_test
 from fencepost.harness.property.cluster.machine_settings import settings_of
-from fencepost.harness.property.cluster.marker import OPTIONS, specs_of
+from fencepost.harness.property.cluster.marker import FROM_FILES, OPTIONS, specs_of
 from fencepost.harness.property.cluster.run_spec import expect_workload, note_cluster
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
@@ -131,6 +131,8 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
         #: The exception that was being handled at construction. Any other one in `teardown` comes from a rule.
         self._before = sys.exception()
         name, given = type(self).__name__, settings_of(self, ClusterMachine)
+        if refused := [one for one in FROM_FILES if one in given]:
+            raise InputError(f"{name}: a state machine takes no {refused[0]}; use the fixture `cluster`")
         self._base, *others = specs_of(given, context.seed, name)
         if others:
             raise InputError(

@@ -13,13 +13,13 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.property.cluster.marker import OPTIONS
+from fencepost.harness.property.cluster.marker import FROM_FILES, OPTIONS
 from fencepost.harness.property.context import context
 from fencepost.harness.property.overrides import as_tuple, overridden
 from fencepost.histories.errors import InputError
 
 #: The attributes that configure a machine.
-SETTINGS = (*OPTIONS, "seed", "topics", "kinds")
+SETTINGS = (*(name for name in OPTIONS if name not in FROM_FILES), "seed", "topics", "kinds")
 #: A name that is at least this similar to a setting, from 0 to 1, may be a misspelling.
 _SIMILARITY = 0.8
 #: What configures other clusters of Fencepost, and no machine.

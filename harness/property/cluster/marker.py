@@ -1,9 +1,9 @@
 """Converts the arguments of `@pytest.mark.fencepost` into specs, one for each seed."""
 
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -52,10 +52,16 @@ class _Arguments:
     user_rules: UserRule | str | Path | Sequence[UserRule | str | Path] = ()
     as_released: bool = False
     plugin: str | Path | Sequence[str | Path] = ()
+    cluster_file: str | Path | Sequence[str | Path] = ()
+    schedule: str | Path | None = None
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
 OPTIONS: Mapping[str, Any] = vars(_Arguments())
+#: With one of these, the run is built as the command line builds it, and has the defaults of that.
+FROM_FILES = ("cluster_file", "schedule")
+#: The marker's arguments that `fencepost run` takes under the same name and with the same value.
+_SAME_OPTIONS = ("mode", "brokers", "controllers", "zookeepers", "clients", "profile", "kafka_version", "as_released")
 
 
 def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> list[RunSpec]:
@@ -74,7 +80,55 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     quorums = options.keys() & QUORUMS["migration"]
     if quorums and quorums.isdisjoint(QUORUMS[given.mode]):
         warn(f"{where}: {min(quorums)} has no effect in {given.mode} mode; give {QUORUMS[given.mode][0]}")
-    return [_spec(given, seed, where) for seed in seeds]
+    if not given.cluster_file and given.schedule is None:
+        return [_spec(given, seed, where) for seed in seeds]
+    has_seed = only_seed is not None or "seeds" in options
+    return [_spec_as_in_run(given, options.keys(), seed if has_seed else None, where) for seed in seeds]
+
+
+def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None, where: str) -> RunSpec:
+    """Return the spec that `fencepost run` builds from the named arguments. A seed of None is its default."""
+    from fencepost.harness.run_options.given import DEFAULT_SEED, SimulationOptions
+    from fencepost.harness.run_options.run_spec import build_spec
+
+    schedules = () if given.schedule is None else (given.schedule,)
+    for file in (*as_tuple(given.cluster_file), *schedules):
+        if not isinstance(file, str | Path):
+            raise InputError(f"{where}: {file!r:.60} must be a path; give a list of faults to `cluster.run`")
+    plugins, user_rules = _users_code(given, where)
+    with _located(where):
+        options = SimulationOptions(
+            **{name: getattr(given, name) for name in _SAME_OPTIONS if name in named},
+            cluster_file=tuple(Path(context.found(file)) for file in as_tuple(given.cluster_file)),
+            schedule=None if given.schedule is None else _schedule_path(given.schedule),
+            duration=read_duration(str(given.duration)) if "duration" in named else None,
+            bugs=as_tuple(given.bug),
+            broker_property=tuple(f"{one.name}={one.value}" for one in _named(given.properties, where)),
+            topic_config=tuple(f"{one.name}={one.value}" for one in _named(given.topic_config, where)),
+            workload_kind=_workload_kind(given) if "workload" in named else "",
+            no_excuses=given.strict,
+            plugins=plugins,
+        )
+        built = build_spec(
+            DEFAULT_SEED if seed is None else seed,
+            options,
+            has_seed=seed is not None,
+            prints_notes=False,
+            is_single_run=True,
+        )
+    for line in (*built.notes, *built.caveats):
+        warn(f"{where}: {line}")
+    return replace(built.spec, user_rules=user_rules) if user_rules else built.spec
+
+
+def _schedule_path(schedule: str | Path) -> Path:
+    """Return the path of a file near the test, or else the name itself, which may be that of a scenario."""
+    found = Path(context.found(schedule))
+    return found if found.exists() else Path(schedule)
+
+
+def _workload_kind(given: _Arguments) -> str:
+    return str(_near_test(given.workload) if str(given.workload).endswith(".json") else given.workload)
 
 
 @contextmanager
@@ -171,7 +225,6 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     properties = read_properties(given.properties, where, {})
     topic_config = _modelled(read_topic_properties(_named(given.topic_config, where)), where)
     plugins, user_rules = _users_code(given, where)
-    is_file = str(given.workload).endswith(".json")
     spec = RunSpec(
         seed,
         mode,
@@ -182,7 +235,7 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         topic_config,
         bugs=bugs,
         excuses=not given.strict,
-        workload_kind=str(_near_test(given.workload) if is_file else given.workload),
+        workload_kind=_workload_kind(given),
         user_rules=user_rules,
         plugins=plugins,
     )

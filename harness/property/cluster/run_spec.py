@@ -60,6 +60,10 @@ def spec_of_run(
     properties: Mapping[str, Any] | None = None,
 ) -> RunSpec:
     """Return the spec with these faults and operations; None generates them from the seed. Raises InputError."""
+    if "schedule" in marked.given:
+        if (faults, workload, shape, properties) != (None,) * 4:
+            raise InputError(f"{where}: the marker's schedule is a whole run; call `cluster.run()` without arguments")
+        return marked.spec
     settings = _with_arguments(marked, shape, properties, where)
     if isinstance(faults, str | Iterator):
         faults = [faults] if isinstance(faults, str) else list(faults)

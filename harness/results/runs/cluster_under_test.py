@@ -6,7 +6,7 @@ Its name looks like that of a test: PYTEST_DONT_REWRITE
 """
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import PurePath
 from typing import Any
 
@@ -19,6 +19,7 @@ from fencepost.harness.simulation.generated_cluster import (
     REPLICAS_WORDS,
     given_producer_properties,
     release_of,
+    with_generated_cluster,
 )
 from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -46,6 +47,7 @@ class ClusterUnderTest:
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
     consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
+    replicas: if the clusters vary, their replication factors.
     model: whether it has the flaws of its release; None for real servers.
     """
 
@@ -61,9 +63,11 @@ class ClusterUnderTest:
     racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
     consumers: tuple[str, ...] = ()
     model: ReleaseModel | None = None
+    replicas: str = REPLICAS_WORDS
 
     def to_data(self) -> dict[str, Any]:
-        return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
+        data = {name: value for name, value in asdict(self).items() if name != "replicas"}
+        return {**data, "settings": [setting._asdict() for setting in self.settings]}
 
     def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""
@@ -74,7 +78,7 @@ class ClusterUnderTest:
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
             min_isr = values["min.insync.replicas"]
-            replicas = REPLICAS_WORDS if self.varies else count(int(values["default.replication.factor"]), "replica")
+            replicas = self.replicas if self.varies else count(int(values["default.replication.factor"]), "replica")
             has_client_times = any(one.partition("=")[0] in _CLIENT_TIMES for one in self.drawn)
             scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
             return [
@@ -121,6 +125,33 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
             if name in _CONSUMER_SETTINGS and spec.sources.get(name) != GENERATED
         ),
     )
+
+
+def clusters_that_ran(spec: RunSpec, seeds: Iterable[int]) -> ClusterUnderTest:
+    """Describe the clusters that these seeds of a campaign have generated from its spec."""
+    cluster = cluster_under_test(spec)
+    if not spec.draws_cluster:
+        return cluster
+    releases, brokers, replicas = set(), set(), set()
+    for seed in seeds:
+        generated = replace(with_generated_cluster(replace(spec, seed=seed)), draws_cluster=False)
+        releases.add(release_of(generated))
+        brokers.add(generated.shape.brokers)
+        replicas.add(config_of(generated).kafka.default_replication_factor)
+    if not brokers:
+        return cluster
+    nodes = _range_words(brokers, "broker")
+    return replace(
+        cluster,
+        release=" and ".join(sorted(releases)),
+        nodes=nodes,
+        replicas=_range_words(replicas, "replica"),
+        drawn=(f"{nodes}, and some timeouts and features", *cluster.drawn[1:]),
+    )
+
+
+def _range_words(numbers: set[int], noun: str) -> str:
+    return (f"{min(numbers)} to " if len(numbers) > 1 else "") + count(max(numbers), noun)
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

@@ -15,6 +15,7 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.terminal.notes import losses_by_design, notes_of
+from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
@@ -51,7 +52,7 @@ class JunitCase(NamedTuple):
 def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> JunitCase:
     """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
     lines = []
-    for violation in violations_in(results):
+    for violation in worst_first(violations_in(results)):
         lines += [
             f"{violation.rule}: {violation.message}",
             *(f"  because {cause}" for cause in violation.step_lines),

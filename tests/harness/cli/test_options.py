@@ -15,8 +15,8 @@ from command_line import Command, in_process, spec_of
 from fencepost.harness.cli.commands import real
 from fencepost.harness.cli.commands.real_kafka import class_path_for, kafka
 from fencepost.harness.cli.entry import cli
-from fencepost.harness.cli.given import ClusterOptions
 from fencepost.harness.real.run.lifecycle import requested
+from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule
 from fencepost.histories.errors import InputError
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.harness.cli.configuration_files import consumer_options
-from fencepost.harness.cli.given import ClusterOptions
+from fencepost.harness.run_options.configuration_files import consumer_options
+from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, config_of

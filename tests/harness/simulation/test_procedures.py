@@ -13,9 +13,9 @@ from command_line import in_process
 from soak_cases import soak_after
 from written_procedures import assert_valid, findings, spec_of, step, written
 
-from fencepost.harness.cli.given import SimulationOptions
-from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.results.runs.run import run
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction

@@ -7,8 +7,8 @@ import pytest
 from cluster_forms import STATEFUL_SET
 
 from fencepost.harness.cli.commands.planned_advice import read_change
-from fencepost.harness.cli.configuration_files import describe_cluster
-from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.run_options.configuration_files import describe_cluster
+from fencepost.harness.run_options.given import SimulationOptions
 
 SHARED = "log.dirs=/var/lib/kafka\noffsets.topic.replication.factor=1\n"
 ENSEMBLE = "zookeeper.connect=z1:2181,z2:2181,z3:2181/kafka\n"

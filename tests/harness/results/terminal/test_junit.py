@@ -12,6 +12,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.cli.commands.campaign_export import junit_cases
 from fencepost.harness.results.terminal.junit import JunitCase, case_of, write_junit
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -162,3 +163,12 @@ def test_seeds_that_the_time_limit_left_out_are_skipped(tmp_path: Path, seeds: i
     cases = [case for case in junit_cases(campaign, {}) if case.verdict == "skipped"]
     assert [case.name for case in cases] == skipped
     assert all("time limit" in case.message for case in cases)
+
+
+def test_a_failure_is_named_after_the_broken_guarantee() -> None:
+    violations = [
+        ReportedViolation("ReplicationQuorumSuperset", "early", "replication", 1),
+        ReportedViolation("NoAckedRecordLost", "late", "records", 2),
+    ]
+    case = case_of("one", {"verdict": "invalid", "violations": violations}, "")
+    assert case.message.startswith("NoAckedRecordLost")

@@ -1,6 +1,7 @@
 """A stored run's spec or faults, given back by --schedule, give the same run."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -8,8 +9,8 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.cli.commands.runs import run
-from fencepost.harness.cli.given import SimulationOptions
-from fencepost.harness.cli.run_spec import build_spec
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import GENERATED_DURATION_US
@@ -108,7 +109,7 @@ def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> N
     assert f"follows. [default: {GENERATED_DURATION_US // 1_000_000}s;" in text
     assert "Number of brokers. [default: 3 to 6" in text
     header = fencepost("campaign", "--verbose", "--seeds", 1, "--jobs", 1, "--duration", "2s", "--clients", 2)[1]
-    assert "Kafka 4.0 or 4.1 (KRaft), 2 to 4 replicas" in header
+    assert re.search(r"Kafka 4\.[01] \(KRaft\), \d replicas", header)
 
 
 def test_an_example_runs_with_its_own_workload() -> None:

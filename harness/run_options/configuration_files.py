@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from fencepost.harness.cli.given import ClusterOptions
+from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for, own_mode

@@ -11,11 +11,16 @@ from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TypeVar, dataclass_transform
 
-from fencepost.harness.cli.options import DEFAULT_CLIENTS, DEFAULT_STORE
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.harness.simulation.plugins.plugin import Plugin
+
+DEFAULT_STORE = Path("store")
+DEFAULT_CLIENTS = 6
+DEFAULT_SEED = 1
+#: With this value, `--bug` takes the bugs and changes out of a stored run.
+NO_BUG = "none"
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)

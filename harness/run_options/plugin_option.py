@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.line_times import ready_at
 from fencepost.harness.simulation.own_workload import with_workload_file
 from fencepost.harness.simulation.plugin_use import check_plugins, is_unused, unused_parts

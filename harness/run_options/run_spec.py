@@ -8,8 +8,9 @@ describes a cluster, the seed generates one.
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
-from fencepost.harness.cli.chosen_model import is_written, with_model
-from fencepost.harness.cli.configuration_files import (
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.run_options.chosen_model import is_written, with_model
+from fencepost.harness.run_options.configuration_files import (
     Configuration,
     consumer_options,
     describe_cluster,
@@ -18,11 +19,10 @@ from fencepost.harness.cli.configuration_files import (
     shape_of,
     simulated_release,
 )
-from fencepost.harness.cli.given import SimulationOptions
-from fencepost.harness.cli.option_effects import bug_notes, check_effects
-from fencepost.harness.cli.options import DEFAULT_CLIENTS, NO_BUG, remark
-from fencepost.harness.cli.plugin_option import read_schedule_option, with_plugins
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.run_options.given import DEFAULT_CLIENTS, NO_BUG, SimulationOptions
+from fencepost.harness.run_options.option_effects import bug_notes, check_effects
+from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.line_times import long_enough
 from fencepost.harness.simulation.own_workload import with_own_operations, with_workload_file
 from fencepost.harness.simulation.plugins.faults import with_prefixes
@@ -152,7 +152,7 @@ def build_spec(
     has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
     typed = options
     if schedule is not None and has_steps:
-        from fencepost.harness.cli.procedure_spec import with_cluster_of, with_procedure
+        from fencepost.harness.run_options.procedure_spec import with_cluster_of, with_procedure
 
         options = with_cluster_of(schedule, replace(options, faults=ALL) if is_campaign else options)
     if has_steps or _has_own_cluster(options) or options.command_config or options.chart_version:
@@ -200,6 +200,8 @@ def build_spec(
     composer_with(spec.bugs, spec.mode, spec.flaws or ())  # only to refuse a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
+    if prints_notes and schedule is not None and has_steps and schedule.is_example:
+        remark(f"to edit this procedure, copy {schedule.source}")
     remark(*notes if prints_notes else ())
     is_users = schedule is not None and is_written(schedule) and (not schedule.is_example or bool(options.fault))
     return answer._replace(notes=notes, has_written_faults=is_users and bool(spec.faults))

@@ -7,8 +7,8 @@ The spec is the description of the run that the options gave. Its `faults` and `
 has them, and None if they will be generated. `draw_from` is the value of `--faults`.
 """
 
-from fencepost.harness.cli.configuration_files import consumer_options
-from fencepost.harness.cli.given import SimulationOptions
+from fencepost.harness.run_options.configuration_files import consumer_options
+from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.spec import PLAIN, RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op

@@ -1,6 +1,6 @@
 """Decides from the options and the schedule whether a run tests its release as released, or repaired."""
 
-from fencepost.harness.cli.given import ModelOptions
+from fencepost.harness.run_options.given import ModelOptions
 from fencepost.harness.simulation.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,

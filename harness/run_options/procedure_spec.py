@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from fencepost.harness.cli.given import SimulationOptions
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.own_settings import with_own_settings
+from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole
 from fencepost.harness.simulation.procedures.reading import StepReader, read_metadata_level, setting_text
 from fencepost.harness.simulation.procedures.releases import other_release
@@ -67,7 +67,7 @@ def with_procedure(
     procedure = replace(procedure, other_release=other_release(options.kafka_version or written or description.release))
     if (level := cluster.get("metadata_version")) is not None:
         procedure = replace(procedure, metadata_version=read_metadata_level(level, schedule.source))
-    notes = [f"to edit this procedure, copy {schedule.source}"] if schedule.is_example else []
+    notes = []
     if written and procedure.other_release:
         nearest = nearest_release(version_of(written) or (0, 0), {}).name
         notes.append(f"{schedule.source}: Kafka {written:.60} is not simulated; the cluster behaves as {nearest}")
