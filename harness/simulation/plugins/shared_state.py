@@ -3,9 +3,12 @@
 Example: with `_committed = {}` in a class, a follower reads what its leader has written there, without any message.
 """
 
+import gc
 import inspect
+import random
 from collections import deque
 from collections.abc import Iterator, Mapping
+from functools import cache
 from itertools import count
 from types import ModuleType, SimpleNamespace
 from typing import Any
@@ -14,6 +17,7 @@ from fencepost.model.kernel.changes import component_of
 
 #: Deeper values are not compared.
 _DEPTH = 8
+_CACHED_FUNCTION: type[Any] = type(cache(len))
 
 
 class SharedState:
@@ -80,7 +84,7 @@ def _members(owner: object) -> list[tuple[str, Any]]:
 
 
 def _frozen(value: Any, own: set[str], depth: int) -> object:
-    """Return something that is equal for equal contents. Of a library's objects, only the type counts."""
+    """Return something that is equal for equal contents. Of most of a library's objects, only the type counts."""
     parts: Any
     if value is None or isinstance(value, int | str | bytes):
         return value
@@ -88,7 +92,11 @@ def _frozen(value: Any, own: set[str], depth: int) -> object:
         return repr(value)
     if isinstance(value, set | frozenset):
         return frozenset(value)
-    if isinstance(value, Mapping):
+    if isinstance(value, random.Random) and not isinstance(value, random.SystemRandom):
+        return value.getstate()
+    if isinstance(value, _CACHED_FUNCTION):
+        parts = _changeable_results(value, own)
+    elif isinstance(value, Mapping):
         parts = [part for item in value.items() for part in item]
     elif isinstance(value, list | tuple | deque):
         parts = value
@@ -103,3 +111,13 @@ def _frozen(value: Any, own: set[str], depth: int) -> object:
     else:
         return type(value)
     return [_frozen(part, own, depth - 1) for part in parts] if depth else None
+
+
+def _changeable_results(function: Any, own: set[str]) -> list[object]:
+    """Return the results of a cached function through which callers could communicate. Constants are harmless."""
+    # `functools` has no other access to them. Without a limit they are in its table, and with one, beside that.
+    held = [one for one in gc.get_referents(function) if one is not vars(function)]
+    *_, table = (one for one in held if isinstance(one, dict))
+    has_limit = function.cache_parameters()["maxsize"] is not None
+    results = [one for one in held if one is not table] if has_limit else table.values()
+    return [one for one in results if isinstance(one, dict | list | set | deque) or type(one).__module__ in own]
