@@ -53,6 +53,11 @@ def _is_of_voters(_: FailedRequest) -> bool:
     return True
 
 
+def _is_of_levels(_: FailedRequest) -> bool:
+    """A node or the metadata does not allow that level. StepEnds reports a step that stays refused, with the reason."""
+    return True
+
+
 def _may_lack_leader(request: FailedRequest) -> bool:
     """A partition that it needs is missing, changing, being deleted, or short of in-sync replicas."""
     for log in request.logs:
@@ -178,6 +183,7 @@ WITHOUT_FAULT = (
     Allowance(_OF_PRODUCERS, _is_of_producer, ev.TransactionalOperation),
     Allowance(("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *_SILENCE), _is_of_voters, _VoterChange),
     Allowance(("NOT_LEADER_OR_FOLLOWER",), _may_have_resigned, _VoterChange),
+    Allowance(("INVALID_UPDATE_VERSION",), _is_of_levels, ev.UpdateFeature),
     Allowance(("DISCONNECTED",), _may_have_dead_connection),
     Allowance(("TIMED_OUT",), _has_short_limit),
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _may_lack_leader),

@@ -83,6 +83,11 @@ def test_kafka_refuses_the_last_step(phrase):
     assert phrase in findings(run(spec_with(cluster, *steps)))["StepEnds", f"step {len(steps)}"]
 
 
+def test_a_right_refusal_of_a_level_is_blamed_on_the_step_alone():
+    result = run(spec_with(AT_3_9, up(ELR, 1)))
+    assert {rule for rule, _ in findings(result)} == {"StepEnds"}
+
+
 @pytest.mark.parametrize("node", [1, 101])
 def test_a_node_exits_at_a_level_that_its_release_lacks(node):
     result = run(spec_with(AT_3_9, up(METADATA, "4.0"), on("3.9.1", node)))
