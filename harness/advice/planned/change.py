@@ -94,6 +94,7 @@ def planned_change(
     open_facts = [fact for fact in (*facts, *_failing_facts(today, spec, vouched)) if fact not in wrong]
     contradictions = [
         *(progress_of(planned).obstacles if is_migrating(planned) else (f"{f.words}; {f.remedy}" for f in wrong)),
+        *checks.new_refusals(today, planned),
         *(f"{problem.headline}. {problem.sentence}" for problem in problems if problem.headline),
     ]
     other_rolls = [f"{words}, which is not simulated" for words in checks.other_rolls(today, old, new)]

@@ -23,6 +23,9 @@ from fencepost.model.configuration.cluster.precedence import (
     UNCLEAN,
     Version,
 )
+from fencepost.model.configuration.node import mode_of, read_as
+from fencepost.model.configuration.properties_file import PropertyError
+from fencepost.model.configuration.releases import listed_release
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.steps import Role
 
@@ -51,6 +54,26 @@ def other_rolls(today: Description, old: Nodes, new: Nodes) -> Iterator[str]:
         yield f"{operator} has its own steps and refusals for a change of the controllers"
     if any("broker" in node.role for name, node in old.items() if name not in new):
         yield f"{operator} moves a broker's replicas before it removes it, or refuses to"
+
+
+def new_refusals(today: Description, planned: Description) -> list[str]:
+    """Return why the planned release does not start with the first planned file that it refuses.
+
+    The readers accept a file with which any release starts. If today's is refused too, the stated release is wrong.
+    """
+    return [] if _refusals(today) else _refusals(planned)
+
+
+def _refusals(description: Description) -> list[str]:
+    if (release := listed_release(description.release)) is None:
+        return []
+    for _, properties in description.nodes:
+        try:
+            if mode_of(properties) == "kraft":
+                read_as(properties, "kraft", release.name)
+        except PropertyError as error:
+            return [f"Kafka {description.release} does not start: {line}" for line in error.lines()]
+    return []
 
 
 def new_problems(

@@ -8,9 +8,9 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from fencepost.harness.advice.planned.nodes import Nodes
+from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
 from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS
-from fencepost.harness.advice.planned.statements import Statement, statements_of
+from fencepost.harness.advice.planned.statements import Statement, differing_statements, statements_of
 from fencepost.harness.cluster_files.described.description import IDENTITY, RACK, Description, Platform, values_of
 from fencepost.harness.cluster_files.described.identities import short_host
 from fencepost.model.configuration.node import zookeeper_servers
@@ -39,6 +39,14 @@ _HARMLESS_PLACES = re.compile(
 #: A migration adds the controllers' listener to these.
 _OF_QUORUM_LISTENER = ("controller.listener.names", "listener.security.protocol.map")
 _COUNTS = ("replicas", "replicaCount", "brokers", "servers")
+#: The kinds of resources, and the sections of a chart's values, whose count is one of nodes.
+_COUNTED = re.compile(r"(cp-)?(kafka|zookeeper)|kafkanodepool|(kraft)?controller|broker")
+#: The keys of a service or a node pool in which each has its own value.
+_OWN_KEYS = re.compile(
+    r"hostname|container_name|(ports|volumes|depends_on)\..*|environment\.(ZOO_MY_ID|ZOOKEEPER_SERVER_ID)"
+    r"|metadata\.name|spec\.(replicas|roles\..*)"
+)
+_ADVERTISED = "advertised.listeners"
 
 
 @dataclass(slots=True)
@@ -77,7 +85,7 @@ def differences_of(
         if not _follows_nodes(name, today, nodes, found.rehearsed):
             found.untested.append(name)
         read.add(name)
-    for statement in sorted(statements_of(today) ^ statements_of(planned)):
+    for statement in differing_statements(today, planned):
         if _HARMLESS_PLACES.fullmatch(statement.words):
             found.harmless.append(statement.words)
         elif not (statement in derived or _sets(statement, read) or _adds_nodes(statement, today, planned, nodes)):
@@ -103,22 +111,34 @@ def _changed_settings(old: Nodes, new: Nodes) -> dict[str, bool]:
     """Return each setting that changes on a node, or that a new node has like no other -> whether it is simulated."""
     changed: dict[str, bool] = {}
     for name, after in new.items():
-        before = old.get(name) or next((node for node in old.values() if node.role is after.role), None)
+        before = old.get(name) or _most_like(after, old)
         if before is None:
             continue
         skipped = _OF_QUORUM_LISTENER if before.settings.get(MIGRATION) != after.settings.get(MIGRATION) else ()
         others = {setting for setting, _ in before.others.items() ^ after.others.items()}.difference(skipped)
         if name not in old:  # Each node has its own addresses and its own rack.
-            others -= {"listeners", "advertised.listeners", "broker.rack"}
+            others -= {"listeners", _ADVERTISED, "broker.rack"}
+            addresses = [node.others[_ADVERTISED] for node in new.values() if _ADVERTISED in node.others]
+            if addresses.count(after.others.get(_ADVERTISED, "")) > 1:
+                others.add(_ADVERTISED)
         changed |= dict.fromkeys(others, False)
         changed |= dict.fromkeys((setting for setting, _ in before.settings.items() ^ after.settings.items()), True)
         changed |= {key: True for key in (*before.lists, *after.lists) if before.lists.get(key) != after.lists.get(key)}
     return changed
 
 
+def _most_like(new: DeployedNode, old: Nodes) -> DeployedNode | None:
+    """Return the first of today's nodes that has the roles of a new one, or else one of them."""
+    related = [node for node in old.values() if set(node.role.split(",")) & set(new.role.split(","))]
+    return max(related, key=lambda node: node.role is new.role, default=None)
+
+
 def _read_settings(description: Description) -> set[tuple[str, str]]:
     """Return the settings that the readers have taken from the files."""
-    files = [*(own for _, own in description.nodes), *(group.properties for group in description.groups)]
+    files = [own for _, own in description.nodes]
+    if description.platform is Platform.KUBERNETES:  # These listeners are made up from the roles.
+        files = [[item for item in own if item.name != "listeners"] for own in files]
+    files += [list(group.properties) for group in description.groups]
     settings = {(item.name, item.value) for own in (*files, description.zookeeper_properties) for item in own}
     settings |= {(CLUSTER_ID, node.cluster_id.value) for node in description.identities if node.cluster_id}
     return settings | {("servers", value) for name, value in settings if name.startswith("server.")}
@@ -135,10 +155,33 @@ def _adds_nodes(statement: Statement, today: Description, planned: Description, 
         if statement.path[-1] == "image":
             return all(statement.value in {one.value for one in statements_of(files)} for files in (today, planned))
         volumes = (files.volume_sources.get(site, ()) for files in (today, planned) for site in sites)
-        return name in sites if section == "services" else section == "volumes" and any(name in own for own in volumes)
+        if section == "services":
+            return name in sites and _is_like_today(statement, today, planned)
+        return section == "volumes" and any(name in own for own in volumes)
     if statement.path[0] == "kafkanodepool" and statement.path[1] in sites:
-        return True
-    return statement.path[-1] in _COUNTS and statement.path[0] != "kafkatopic"
+        return _is_like_today(statement, today, planned)
+    *owner, key = statement.path
+    if key not in _COUNTS or not owner:
+        return key in _COUNTS
+    if owner[2:] == ["spec"]:
+        has_nodes = owner[0] in ("statefulset", "deployment") and any(site.name == owner[1] for site in planned.sites)
+        return has_nodes or bool(_COUNTED.fullmatch(owner[0]))
+    return bool(_COUNTED.fullmatch(owner[-1]))
+
+
+def _is_like_today(statement: Statement, today: Description, planned: Description) -> bool:
+    """Return whether a statement of a service or a node pool that comes or goes says nothing new.
+
+    That holds if one of today's has it too, if each has its own value, or if it is a setting, which is compared anyway.
+    """
+    section, _, *keys = statement.path
+    names = {site.name for site in today.sites}
+    stated = statements_of(today)
+    return (
+        any(Statement((section, name, *keys), statement.value) in stated for name in names)
+        or bool(_OWN_KEYS.fullmatch(".".join(keys)))
+        or statement.sets({name for name, _ in _read_settings(planned)})
+    )
 
 
 def _of_deployment(today: Description, planned: Description) -> Iterator[str]:

@@ -8,6 +8,8 @@ from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.manifests.kubernetes import kind_of, name_of
 
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?([\w.-]+)\s*=(.*)", re.DOTALL)
+#: The value of a key such as `cruiseControl: {}`, whose presence switches something on.
+_EMPTY = "{}"
 
 
 class Statement(NamedTuple):
@@ -45,6 +47,13 @@ def statements_of(description: Description) -> set[Statement]:
     return found
 
 
+def differing_statements(today: Description, planned: Description) -> list[Statement]:
+    """Return the statements that only one side has. An empty mapping that the other side fills counts by its keys."""
+    differing = statements_of(today) ^ statements_of(planned)
+    filled = {one.path[:length] for one in differing for length in range(len(one.path))}
+    return sorted(one for one in differing if one.value != _EMPTY or one.path not in filled)
+
+
 def _of_value(path: tuple[str, ...], value: Any) -> Iterator[Statement]:
     if isinstance(value, dict) and value:
         for key, inner in value.items():
@@ -61,6 +70,8 @@ def _of_value(path: tuple[str, ...], value: Any) -> Iterator[Statement]:
         yield from _of_lines(path, value, "text")
     elif value and path:
         yield Statement(path, str(value))
+    elif isinstance(value, dict) and path:
+        yield Statement(path, _EMPTY)
 
 
 def _of_lines(path: tuple[str, ...], text: str, name: str) -> Iterator[Statement]:

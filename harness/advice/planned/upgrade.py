@@ -89,6 +89,9 @@ def upgrade_of(today: Description, planned: Description, mode: str) -> Upgrade:
     if mode != "kraft":
         return upgrade
     if is_strimzi:
+        image = _of_kafka(planned, "spec", "kafka", "image")
+        if upgrade.releases and image and image_of(image).release != planned.release:
+            upgrade.untested.append("version beside an image that does not name that release")
         _add_strimzis_levels(upgrade, today, planned, is_simulated=bool(old and new))
     elif upgrade.releases and today.platform is Platform.COMPOSE:
         upgrade.notes.append(f"Compose leaves {METADATA_VERSION} as it is; raise it with kafka-features later")

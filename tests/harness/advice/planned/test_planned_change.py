@@ -225,6 +225,69 @@ def test_a_difference_that_no_simulated_node_shows_leaves_a_doubt(today, planned
     assert any(phrase in doubt for doubt in change_of(today, planned).doubts)
 
 
+def with_count(kind: str, replicas: int) -> str:
+    head = f"---\napiVersion: kafka.strimzi.io/v1beta2\nkind: {kind}\nmetadata: {{name: more}}\n"
+    own = "  roles: [broker]\n  storage: {type: persistent-claim}\n" if kind == "KafkaNodePool" else ""
+    return f"{head}spec:\n  replicas: {replicas}\n{own}"
+
+
+def of_last_service(files: list[str], key: str, added: str) -> list[str]:
+    return [f"{added}, {key}".join(files[0].rsplit(key, 1))]
+
+
+POOL, ADDRESS = with_count("KafkaNodePool", 1), '"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://c2:9092"'
+TWO = of_last_service(compose("a", "a"), '"CLUSTER_ID"', ADDRESS)
+THREE = [
+    compose("a", "a", "a")[0].replace('"KAFKA_PROCESS_ROLES": "broker"', f'{ADDRESS}, "KAFKA_PROCESS_ROLES": "broker"')
+]
+COMBINED = kraft(1, 1).replace("=controller\nlisteners=", "=broker,controller\nlisteners=PLAINTEXT://:9092,")
+PINNED = {"image": "quay.io/strimzi/kafka:0.45.0-kafka-3.9.1", "metadataVersion": "3.9-IV0"}
+
+
+@pytest.mark.parametrize(
+    ("today", "planned", "untested"),
+    [
+        (
+            [strimzi()[0] + with_count("KafkaConnect", 3)],
+            [strimzi()[0] + with_count("KafkaConnect", 0) + POOL],
+            ["kafkaconnect.more.spec.replicas"],
+        ),
+        (strimzi(), [strimzi()[0] + POOL + "  jvmOptions: {-Xmx: 8m}\n"], ["kafkanodepool.more.spec.jvmOptions.-Xmx"]),
+        (strimzi(), [strimzi()[0] + POOL], []),
+        (compose("a", "a"), of_last_service(compose("a", "a", "a"), '"image"', '"user": "7"'), ["services.c3.user"]),
+        ([COMBINED], [COMBINED, kraft(2, 1) + "message.max.bytes=100\n"], ["message.max.bytes"]),
+        (TWO, THREE, ["advertised.listeners"]),
+        (strimzi(), [strimzi()[0] + "  cruiseControl: {}\n"], ["kafka.shop.spec.cruiseControl"]),
+        (strimzi(config="{}"), strimzi(config="{num.io.threads: 16}"), []),
+        (
+            strimzi(**PINNED),
+            strimzi(version="4.1.1", **PINNED),
+            ["version beside an image that does not name that release"],
+        ),
+    ],
+    ids=[
+        "another count",
+        "new pool",
+        "pool like today's",
+        "new service",
+        "first of its role",
+        "copied address",
+        "empty mapping",
+        "filled mapping",
+        "pinned image",
+    ],
+)
+def test_no_difference_hides_behind_one_that_is_rehearsed(today, planned, untested):
+    assert change_of(today, planned).differences.untested == untested
+
+
+@pytest.mark.parametrize(("release", "is_refused"), [("4.1.1", False), ("4.2.0", True)])
+def test_the_planned_release_must_start_with_the_files(release, is_refused):
+    today = compose("a", "a")[0].replace('/var/lib/kafka",', '/var/lib/kafka,",')
+    found = change_of([today], [today.replace("4.0.0", release)]).contradictions
+    assert ["Kafka 4.2.0 does not start" in text for text in found] == [True] * is_refused
+
+
 def change_of(today: list[str], planned: list[str], **options):
     given = SimulationOptions(cluster_file=(Path(folder("today", today)),), **options)
     return read_change(1, given, describe_cluster(given), [Path(folder("planned", planned))], ())
@@ -255,8 +318,7 @@ def test_a_roll_that_strimzi_does_otherwise_is_unknown(command):
 
 
 def test_a_switch_to_kraft_in_place_is_explained_without_steps(command):
-    combined = kraft(1, 1).replace("=controller\nlisteners=", "=broker,controller\nlisteners=PLAINTEXT://:9092,")
-    code, answer = rehearsed(command, [on_zookeeper(1)], [combined])
+    code, answer = rehearsed(command, [on_zookeeper(1)], [COMBINED])
     assert (code, answer["steps"], "left behind in ZooKeeper" in answer["obstacles"][-1]) == (1, [], True)
 
 
