@@ -19,7 +19,8 @@ from fencepost.model.configuration.values import ACL_AUTHORIZERS, protocol_versi
 
 #: (property, error)
 Refusals = Iterator[tuple[str, str]]
-_STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
+#: Whether these may have empty or repeated entries depends on the release.
+STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
 PROTOCOL_VERSION, _MIGRATION = "inter.broker.protocol.version", "zookeeper.metadata.migration.enable"
 _VOTERS, _META_PROPERTIES = "controller.quorum.voters", "meta.properties"
 #: The protocol versions that added migration, metadata transactions and directory assignment (KIP-858).
@@ -165,7 +166,7 @@ def _lists(settings: Settings) -> Refusals:
     """Check the entries of lists, as Kafka does from 4.2 on (KIP-1161)."""
     if RELEASES.index(settings.release) < RELEASES.index("4.2"):
         return
-    for name in _STRICT_LISTS:
+    for name in STRICT_LISTS:
         if settings.is_given(name) and "" in map(str.strip, settings.text(name).split(",")):
             yield name, "must not be empty or have an empty entry"
 

@@ -4,7 +4,13 @@ from fencepost.model.configuration.checked import classify_file
 from fencepost.model.configuration.known import RELEASE_OF_MODE, version_of
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import nearest_release
-from fencepost.model.configuration.startup import PROTOCOL_VERSION, DiskIdentity, StartingDisk, startup_refusals
+from fencepost.model.configuration.startup import (
+    PROTOCOL_VERSION,
+    STRICT_LISTS,
+    DiskIdentity,
+    StartingDisk,
+    startup_refusals,
+)
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.procedures.settings import (
     BOOTSTRAP_SERVERS,
@@ -51,7 +57,7 @@ def start_refusal(disk: Disk, settings: NodeSettings, config: NodeConfig) -> str
     """Return why a process with this file exits at its start, or None."""
     if settings.is_zookeeper:
         return None if disk.node_id in listed_ids(settings[SERVERS]) else "it is not in its own list of servers"
-    file = _file(disk.node_id, settings)
+    file = {name: settings[name] for name in STRICT_LISTS} | _file(disk.node_id, settings)
     file["log.dirs"] = ",".join(f"/data-{index}" for index in range(config.kafka.log_directories))
     # The model's default stands for that of the node's release.
     if config.kafka.inter_broker_protocol_version != RELEASE_OF_MODE["zk"]:

@@ -3,13 +3,15 @@
 from collections.abc import Iterable, Sequence
 
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import seconds
 
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
-    """Return a line for each violation that no known flaw of Kafka explains, then one for each flaw that does."""
+    """Return a line for the rules that no known flaw of Kafka explains, then one for each flaw that does."""
     traced = [violation for violation in violations if violation.flaws is not None]
-    lines = [f"no known flaw of this release explains {other.rule}" for other in traced if not other.flaws]
+    unexplained = dict.fromkeys(violation.rule for violation in traced if not violation.flaws)
+    lines = [f"no known flaw of this release explains {joined(unexplained)}"] if unexplained else []
     lines += [f"{flaw['id']}: {flaw['summary']}" for violation in traced for flaw in violation.flaws or ()]
     return list(dict.fromkeys(lines))
 

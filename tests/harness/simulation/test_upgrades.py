@@ -217,3 +217,10 @@ def test_as_released_enabling_eligible_leader_replicas_can_lose_records():
     assert ("ProcedureKeepsData", "step 5") in findings(run(spec_of(careless, as_released=True)))
     assert_valid(run(spec_of(careless, repaired=True)))
     assert_valid(run(spec_of(careful, as_released=True)))
+
+
+@pytest.mark.parametrize(("release", "exits"), [("4.1.1", False), ("4.2.0", True)])
+def test_a_value_of_a_step_is_checked_by_the_new_release(release, exits):
+    restart = step("restart", 1, {"group.consumer.assignors": "uniform,,range"}, release=release)
+    broken = findings(run(spec_with(OLD, restart)))
+    assert any("must not be empty or have an empty entry" in message for _, message in broken) == exits
