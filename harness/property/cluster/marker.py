@@ -80,6 +80,8 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     quorums = options.keys() & QUORUMS["migration"]
     if quorums and quorums.isdisjoint(QUORUMS[given.mode]):
         warn(f"{where}: {min(quorums)} has no effect in {given.mode} mode; give {QUORUMS[given.mode][0]}")
+    if given.cluster_file in ("", []):  # as from an empty variable, or a pattern that matches nothing
+        raise InputError(f"{where}: cluster_file={given.cluster_file!r}: names no file; give a path, or take it out")
     if not given.cluster_file and given.schedule is None:
         return [_spec(given, seed, where) for seed in seeds]
     has_seed = only_seed is not None or "seeds" in options
@@ -95,6 +97,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
     for file in (*as_tuple(given.cluster_file), *schedules):
         if not isinstance(file, str | Path):
             raise InputError(f"{where}: {file!r:.60} must be a path; give a list of faults to `cluster.run`")
+    _check_unset(given.properties, where, {})
     plugins, user_rules = _users_code(given, where)
     with _located(where):
         options = SimulationOptions(
@@ -107,6 +110,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             topic_config=tuple(f"{one.name}={one.value}" for one in _named(given.topic_config, where)),
             workload_kind=_workload_kind(given) if "workload" in named else "",
             no_excuses=given.strict,
+            repaired="as_released" in named and not given.as_released,
             plugins=plugins,
         )
         built = build_spec(
@@ -147,12 +151,17 @@ def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[
     """
     if not isinstance(properties, Mapping):
         raise InputError(f"{where}: properties={properties!r:.60}: must be a dict of Kafka's names and their values")
+    _check_unset(properties, where, earlier)
+    kept = {name: value for name, value in earlier.items() if name not in properties}
+    return kept | _modelled(read_server_properties(_named(properties, where)), where)
+
+
+def _check_unset(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> None:
+    """Raise InputError for a property whose value is None, unless it is among the earlier ones."""
     for name, value in properties.items():
         if value is None and name not in earlier:
             advice = did_you_mean(name, earlier) if earlier else "take it out"
             raise InputError(f"{where}: properties: {name} cannot be unset, because no marker sets it; {advice}")
-    kept = {name: value for name, value in earlier.items() if name not in properties}
-    return kept | _modelled(read_server_properties(_named(properties, where)), where)
 
 
 def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:

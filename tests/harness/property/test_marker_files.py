@@ -41,3 +41,22 @@ def test_a_cluster_file_gives_the_settings(tmp_path: Path) -> None:
 def test_what_cannot_be_read_is_refused(options: dict[str, object]) -> None:
     with pytest.raises(InputError, match=r"^test: "):
         specs_of(options, None, "test")
+
+
+def test_as_released_false_is_the_repaired_model() -> None:
+    options = {"schedule": "changed-minimum", "kafka_version": "4.4"}
+    assert specs_of(options, None, "test")[0].flaws
+    assert specs_of(options | {"as_released": False}, None, "test")[0].flaws is None
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ({"cluster_file": ""}, "names no file"),
+        ({"cluster_file": []}, "names no file"),
+        ({"schedule": "zombie-controller", "properties": {"min.insync.replicas": None}}, "cannot be unset"),
+    ],
+)
+def test_an_argument_without_effect_is_refused(options: dict[str, object], words: str) -> None:
+    with pytest.raises(InputError, match=words):
+        specs_of(options, None, "test")
