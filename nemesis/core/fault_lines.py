@@ -21,7 +21,8 @@ _OF_ORIGIN = ("draws", "asked")
 def typed_fault(line: str, at: str = "0s") -> dict[str, Any]:
     """Read a line such as `kill leader orders-0 for 5s` as a fault of a schedule file.
 
-    at: when it begins, unless the line says `at TIME`. Raises InputError for an empty line, or a time that it lacks.
+    at: when it begins, unless the line says `at TIME`.
+    Raises InputError for an empty line, a time that it lacks, or a field that it gives twice.
     """
     # Results print "20 s", and people copy that.
     kind, *words = re.sub(r"\b(at|for) +([\d.]+) +(?=(?:us|ms|s|m|min|h)\b)", r"\1 \2", line).split() or [""]
@@ -40,7 +41,11 @@ def typed_fault(line: str, at: str = "0s") -> dict[str, Any]:
         words = [word for word in words if word != "on"]
     if target := [word for word in words if "=" not in word]:
         fault["target"] = _target(target)
+    written = {"kind", *times, *(["target"] if target else [])}
     for name, _, value in (word.partition("=") for word in words if "=" in word):
+        if name in written:
+            raise InputError(f"{line!r:.80}: gives the field {name} twice; keep one of them")
+        written.add(name)
         fault[name] = _value(name, value)
     return fault
 

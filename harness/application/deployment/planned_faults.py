@@ -28,8 +28,9 @@ def planned_fault(given: GivenFault, where: str) -> PlannedFault:
         raise InputError(f"{given!r:.60}: a fault is a text or an object; give several as separate arguments")
     if given.partition(":")[0] in SCENARIOS:
         return given
-    kind = next(iter(given.split()), "")
-    if kind and kind not in KINDS:
+    kind, *rest = given.split() or [""]
+    # A single word, such as `crash`, is more likely half the name of a scenario than a synonym of a kind.
+    if kind and (typed_fault(given)["kind"] if rest else kind) not in KINDS:
         raise InputError(
             f"{kind!r:.60}: there is no such scenario or kind of fault; "
             f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}"

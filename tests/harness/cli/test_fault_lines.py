@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.application.deployment.planned_faults import planned_fault
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.results.runs.run import run
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -52,6 +53,9 @@ def test_the_run_is_long_enough_for_its_lines(fencepost: Command) -> None:
     [
         (("--fault", "pause broker 2 for 20s", "--duration", "5s"), "needs 22 s"),
         (("--fault", "pause broker 2 for"), "with a time"),
+        (("--fault", "kill broker 2 for 1s duration=3s"), "duration twice"),
+        (("--fault", "kill broker 2 target=active-controller"), "target twice"),
+        (("--fault", "slow broker 2 latency=1s latency=1ms"), "latency twice"),
         (("--fault", "paws broker 2"), "did you mean pause?"),
         (("--fault", "kill broker 2", "--faults", "kill"), "--fault"),
         (("--fault", "kill broker 2 at 100h"), "at most 24h"),
@@ -79,6 +83,7 @@ def test_a_kraft_controller_can_be_slowed(fencepost: Command) -> None:
 )
 def test_the_usual_words_mean_the_same(line: str, same: str) -> None:
     assert parse_fault(typed_fault(line), "") == parse_fault(typed_fault(same), "")
+    assert planned_fault(line, "") == planned_fault(same, "")
 
 
 @pytest.mark.parametrize(
