@@ -353,6 +353,7 @@ def _with_schedule(
         )
         if NO_BUG in options.bugs:
             spec = replace(spec, bugs=(), plugins=tuple(plugin for plugin in spec.plugins if not plugin.changes))
+            notes += _kept_without_bug(spec, options)
         is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
         notes += [another_run(source, "--transaction-version")] if is_other else []
         if spec.with_release(options.kafka_version) != spec:
@@ -372,6 +373,16 @@ def _with_schedule(
     if schedule.is_example and (has_seed or has_cluster or has_duration or spec.workload_kind):
         return spec, []
     return with_own_workload(spec, data, source, options.duration), []
+
+
+def _kept_without_bug(spec: RunSpec, options: SimulationOptions) -> list[str]:
+    """Return a note on each cause of failures that `--bug none` leaves in a stored run."""
+    notes = [
+        f"--bug {NO_BUG} keeps the change that --plugin {one.file} gives" for one in options.plugins if one.changes
+    ]
+    if spec.flaws and not options.repaired and not options.as_released:
+        notes.append(f"--bug {NO_BUG} keeps the flaws of the run's release; --repaired takes them out")
+    return notes
 
 
 def _with_simulation(

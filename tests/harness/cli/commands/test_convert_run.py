@@ -57,3 +57,10 @@ def test_names_stay_data(tmp_path: Path) -> None:
         write_regression_test(RunSpec(1, topic_config={name: name}, bugs=(name,)), file)
     generated = runpy.run_path(str(tmp_path / "generated.py"))
     assert (generated["BUGS"], generated["RUN"]["topic_config"]) == ((name,), {name: name})
+
+
+def test_bug_none_says_that_it_keeps_the_flaws_of_a_release(fencepost: Command) -> None:
+    fencepost("run", "--schedule", RUN, "--as-released", "--store", "released")
+    again = ("run", "--schedule", "released/zk-ZOMBIE-CTRL-1", "--bug", "none")
+    assert "--repaired takes them out" in fencepost(*again)[2]
+    assert "takes them out" not in fencepost(*again, "--repaired")[2]
