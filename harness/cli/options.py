@@ -176,7 +176,7 @@ CLIENT_SETTINGS = (
     Option(
         "--consumer-property",
         Text("NAME=VALUE"),
-        "Set a property of the consumers, such as group.protocol=consumer.",
+        "Set a property of the consumers, such as group.protocol=consumer or offsets.storage=zookeeper.",
         multiple=True,
     ),
     Option(

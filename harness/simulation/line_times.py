@@ -27,9 +27,10 @@ def long_enough(spec: RunSpec, faults: Iterable[Any], is_fixed: bool, where: str
         fault = stored_form(typed_fault(line, ready), where)
         lasts_us = fault.get("duration_us", 0)
         end_us = fault["at_us"] + (0 if lasts_us == read_duration(UNTIL_HEALED) else lasts_us)
-        if is_fixed and end_us > spec.duration_us:
+        if is_fixed and (end_us > spec.duration_us or fault["at_us"] >= spec.duration_us):
+            needs = duration(end_us) if end_us > spec.duration_us else f"more than {duration(end_us)}"
             raise InputError(
-                f"{where}: {line!r:.80} needs {duration(end_us)}, but all faults end at {duration(spec.duration_us)}; "
+                f"{where}: {line!r:.80} needs {needs}, but all faults end at {duration(spec.duration_us)}; "
                 "give a longer duration, or none"
             )
         # One that lasts until the heal needs time to have an effect.

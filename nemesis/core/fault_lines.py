@@ -65,8 +65,8 @@ def _take_times(words: list[str], line: str) -> dict[str, str]:
 
 def _target(words: list[str]) -> str:
     first, *rest = words[1:] if words[0] == "the" and words[1:] else words
-    if re.fullmatch(r"(broker )?\d+", " ".join([first, *rest])):
-        return f"node {words[-1]}"
+    if first.isdecimal() and not rest:
+        return f"node {first}"
     return " ".join([ROLE_SYNONYMS.get(first, first), *(rest[1:] if rest[:1] == ["of"] else rest)])
 
 

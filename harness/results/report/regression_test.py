@@ -29,8 +29,8 @@ PLUGINS = {plugins!a}
 def test_the_run_breaks_no_rule():
     spec = replace(spec_from_data(RUN, __file__), bugs=BUGS, flaws=FLAWS).with_plugins(PLUGINS)
     result = run(spec)
-    broken = [f"{{one.rule}}: {{one.message}}" for checker in result.results for one in checker.violations]
-    assert result.verdict == "valid", broken[:1] or result.evidence.gaps
+    broken = {{one.rule: one.message for checker in result.results for one in checker.violations}}
+    assert result.verdict == "valid", str(broken or result.evidence.gaps)
 
 
 RUN = {{

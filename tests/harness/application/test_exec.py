@@ -166,7 +166,7 @@ def test_a_refused_fault_does_not_change_the_verdict() -> None:
     with LiveCluster("orders:1") as cluster:
         with pytest.raises(InputError, match=r"^kill was not injected"):
             cluster.inject("kill leader missing-0")
-        with pytest.raises(InputError, match=r"^target: there is no node 9"):
+        with pytest.raises(InputError, match=r"^target: there is no broker 9"):
             cluster.inject("kill broker 9")
         write_one(cluster)
     assert not cluster.has_unchecked_faults
@@ -221,7 +221,7 @@ def test_typed_faults() -> None:
         "kind": "slow",
         "at": "0s",
         "duration": "2s",
-        "target": "node 1",
+        "target": "broker 1",
         "others": "brokers",
         "latency": "80ms",
     }

@@ -52,6 +52,8 @@ def test_the_run_is_long_enough_for_its_lines(fencepost: Command) -> None:
     ("arguments", "words"),
     [
         (("--fault", "pause broker 2 for 20s", "--duration", "5s"), "needs 22 s"),
+        (("--fault", "pause broker 2 at 5s", "--duration", "5s"), "needs more than 5 s"),
+        (("--fault", "kill broker 101"), "101"),
         (("--fault", "pause broker 2 for"), "with a time"),
         (("--fault", "kill broker 2 for 1s duration=3s"), "duration twice"),
         (("--fault", "kill broker 2 target=active-controller"), "target twice"),

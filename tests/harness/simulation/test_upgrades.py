@@ -223,4 +223,4 @@ def test_as_released_enabling_eligible_leader_replicas_can_lose_records():
 def test_a_value_of_a_step_is_checked_by_the_new_release(release, exits):
     restart = step("restart", 1, {"group.consumer.assignors": "uniform,,range"}, release=release)
     broken = findings(run(spec_with(OLD, restart)))
-    assert any("must not be empty or have an empty entry" in message for _, message in broken) == exits
+    assert any("must not be empty or have an empty entry" in message for message in broken.values()) == exits

@@ -212,7 +212,7 @@ def test_a_fault_that_meets_nothing_has_not_happened(line: str, reason: str) -> 
         ("fail Produce with NONE", "there is no 'NONE'"),
         ("fail Produce", "fail needs error"),
         ("fail Produce with NOT_ENOUGH_REPLICAS applied=true", "use NOT_ENOUGH_REPLICAS_AFTER_APPEND or"),
-        ("fail Produce with NOT_ENOUGH_REPLICAS on broker 9", "there is no node 9"),
+        ("fail Produce with NOT_ENOUGH_REPLICAS on broker 9", "there is no broker 9"),
         ("throttle Vote delay=1s", "request: there is no 'Vote'"),
     ],
 )
