@@ -419,7 +419,7 @@ SIMULATED_RUN = (
         "--fault",
         Text("LINE"),
         'Inject this fault instead of random ones, such as "pause active-controller for 20s" or "kill broker 2 at 5s"; '
-        "repeatable. Without `at` it begins once the cluster works, and without `for` it lasts until the heal.",
+        "repeatable. By default it begins once the cluster works, and lasts until the heal.",
         multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),

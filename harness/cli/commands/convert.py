@@ -10,6 +10,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -50,7 +51,11 @@ class ConvertOptions(Options):
     key: str | None = None
 
 
-@click.command(short_help="Write a run as readable text, a regression test, EDN or a trace.")
+@click.command(
+    cls=GroupedCommand,
+    first=("to", "output"),
+    short_help="Write a run as readable text, a regression test, EDN or a trace.",
+)
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
 @Option("--to", Choice((TEXT, PYTEST, *WRITTEN, *VIEWERS)), "The format to write.", required=True)
 @Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")

@@ -326,11 +326,11 @@ def test_bugs_as_json(fencepost):
         "faults",
         "workload",
         "consumer_properties",
-        *("releases", "on_zookeeper", "evidence", "condition", "harm", "workaround"),
+        *("releases", "on_zookeeper", "evidence", "condition", "harm", "workaround", "is_flaw"),
     } == bugs[0].keys()
     settings = {bug["bug_id"]: bug["consumer_config"] for bug in bugs if bug["consumer_config"]}
     assert settings == {"ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}
-    assert all(" " not in bug["bug_id"] and (bug["rules"] or bug["harm"]) for bug in bugs)
+    assert all(" " not in bug["bug_id"] and (bug["rules"] or bug["harm"] or not bug["is_flaw"]) for bug in bugs)
 
 
 def test_an_unknown_bug_gets_the_nearest_known_one(fencepost):

@@ -15,7 +15,7 @@ import pytest
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.cli.commands import campaign_export, campaign_output
 from fencepost.harness.cli.options import pools
-from fencepost.harness.runtime.pool import Pool, TaskResult
+from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.branching.counts import BranchCounts
 from fencepost.harness.search.campaign import run_campaign
@@ -34,6 +34,8 @@ class InProcess(Pool):
     def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
         InProcess.seeds = []
         for item in items:
+            if isinstance(item, NotYet):  # it would wait for a lost seed until the deadline
+                return
             InProcess.seeds[1:] = [item[1]]
             yield TaskResult(item, pool_tasks.trivial_seed(item))
 
@@ -121,7 +123,7 @@ def test_a_damaged_line_and_all_after_it_are_run_again(config, damage, resumed):
     assert (campaign.resumed, campaign.count("invalid"), campaign.done) == (resumed, 3, 30)
 
 
-@pytest.mark.parametrize(("kind", "resumed"), [(GapKind.CRASH, 8), (GapKind.WORKER_DIED, 2)])
+@pytest.mark.parametrize(("kind", "resumed"), [(GapKind.CRASH, 8), (GapKind.WORKER_DIED, 7)])
 def test_a_seed_is_run_again_after_a_death_but_not_after_a_crash(config, monkeypatch, kind, resumed):
     config, real = replace(config, seeds=9), pool_tasks.trivial_seed
     monkeypatch.setattr(

@@ -134,7 +134,7 @@ def test_opt_in_kinds_are_generated_only_if_named() -> None:
     [
         ("earthquake", "kraft", "unknown kind of fault 'earthquake'; `fencepost faults` lists them all"),
         ("kill,", "zk", "unknown kind of fault ''"),
-        ("kill,crash", "zk", "unknown kind of fault 'crash'; did you mean kill?"),
+        ("pause,kil", "zk", "unknown kind of fault 'kil'; did you mean kill?"),
         ("expire-session", "kraft", "expire-session is a kind of fault of --mode zk only"),
     ],
 )
