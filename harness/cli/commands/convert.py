@@ -53,7 +53,7 @@ class ConvertOptions(Options):
 
 @click.command(
     cls=GroupedCommand,
-    first=("to", "output"),
+    first=("to", "output", "from", "until", "node", "key"),
     short_help="Write a run as readable text, a regression test, EDN or a trace.",
 )
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
@@ -62,7 +62,7 @@ class ConvertOptions(Options):
 @Option("--from from_us", TIME, "With --to text: leave out earlier events.")
 @Option("--until until_us", TIME, "With --to text: leave out later events.")
 @Option("--node", IntRange(0, 2, "id"), "With --to text: only the events of this node.")
-@Option("--key", Text("KEY"), "With --to text: only the events of this partition, topic, group or other key.")
+@Option("--key", Text("KEY"), "With --to text: only this partition, topic, group or key.")
 @declared(*shared.HISTORY_FORMAT)
 @reads(ConvertOptions)
 def convert(options: ConvertOptions) -> int:
