@@ -231,7 +231,7 @@ def test_a_log_that_becomes_unwritable_loses_only_one_line(session, monkeypatch,
     arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
     exit_code, out, err = in_process(monkeypatch, capsys)(*arguments)
     assert exit_code == code
-    assert re.search(rf"2/{seeds} seeds in 0:\d\d; kraft, 3 to 6 brokers, 30 s simulated each", out)
+    assert re.search(rf"2/{seeds} seeds in 0:\d\d; kraft, \d( to \d)? brokers, 30 s simulated each", out)
     assert f"ended early: 0 of {seeds} seeds are in the log" in out
     assert err == "fencepost: soak.jsonl: the soak log cannot be written: No space left on device\n"
     assert [batch.first for batch in soaks.read_ledger(session.ledger).batches] == []

@@ -58,7 +58,7 @@ def fencepost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Ca
         ("@fault\ndef kill(run): pass", "Fencepost has a fault kill too"),
         ("@fault\ndef mine(): pass", "with one argument"),
         ("@fault\ndef mine(run): pass", "returned None"),
-        ("@fault\ndef mine(run): return ['kill broker 9 for 1s']", "there is no node 9"),
+        ("@fault\ndef mine(run): return ['kill broker 9 for 1s']", "there is no broker 9"),
         ("@fault\ndef mine(run): return ['kill plugin other for 1s']", "has the target 'other'"),
         ("@fault\ndef mine(run): return itertools.repeat('kill broker')", "more than 100,000"),
         ("@fault\ndef mine(run, n=itertools.count(1)): yield f'kill broker for {next(n)}s'", "not deterministic"),
