@@ -80,9 +80,10 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     quorums = options.keys() & QUORUMS["migration"]
     if quorums and quorums.isdisjoint(QUORUMS[given.mode]):
         warn(f"{where}: {min(quorums)} has no effect in {given.mode} mode; give {QUORUMS[given.mode][0]}")
-    if given.cluster_file in ("", []):  # as from an empty variable, or a pattern that matches nothing
-        raise InputError(f"{where}: cluster_file={given.cluster_file!r}: names no file; give a path, or take it out")
-    if not given.cluster_file and given.schedule is None:
+    for name in FROM_FILES:
+        if name in options and not options[name]:  # as from an unset variable, or a pattern that matches nothing
+            raise InputError(f"{where}: {name}={options[name]!r}: names no file; give a path, or take it out")
+    if options.keys().isdisjoint(FROM_FILES):
         return [_spec(given, seed, where) for seed in seeds]
     has_seed = only_seed is not None or "seeds" in options
     return [_spec_as_in_run(given, options.keys(), seed if has_seed else None, where) for seed in seeds]

@@ -37,7 +37,7 @@ RUN = {{
 {data}}}
 '''
 #: These fields of a spec are constants of the test, or do not affect the run.
-_ELSEWHERE = ("bugs", "flaws", "plugins", "user_rules", "sources")
+_ELSEWHERE = ("bugs", "flaws", "plugins", "sources")
 
 
 def spec_for_test(run_directory: Path) -> RunSpec:

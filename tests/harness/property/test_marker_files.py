@@ -60,3 +60,9 @@ def test_as_released_false_is_the_repaired_model() -> None:
 def test_an_argument_without_effect_is_refused(options: dict[str, object], words: str) -> None:
     with pytest.raises(InputError, match=words):
         specs_of(options, None, "test")
+
+
+@pytest.mark.parametrize("options", [{"cluster_file": ()}, {"cluster_file": None}, {"schedule": None}])
+def test_no_file_does_not_mean_the_default_cluster(options: dict[str, object]) -> None:
+    with pytest.raises(InputError, match="names no file"):
+        specs_of(options, None, "test")

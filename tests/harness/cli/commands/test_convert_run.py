@@ -9,6 +9,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.results.report.regression_test import write_regression_test
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.errors import InputError
 
 RUN = "store/zk-ZOMBIE-CTRL-1"
 
@@ -64,3 +65,13 @@ def test_bug_none_says_that_it_keeps_the_flaws_of_a_release(fencepost: Command) 
     again = ("run", "--schedule", "released/zk-ZOMBIE-CTRL-1", "--bug", "none")
     assert "--repaired takes them out" in fencepost(*again)[2]
     assert "takes them out" not in fencepost(*again, "--repaired")[2]
+
+
+def test_the_generated_test_does_not_pass_without_a_rule_of_the_run(tmp_path: Path) -> None:
+    plugin, test = tmp_path / "rules.py", tmp_path / "generated.py"
+    plugin.write_text("from fencepost import user_rule\n@user_rule\ndef mine(history, check):\n    'Mine.'\n")
+    with test.open("w") as file:
+        write_regression_test(RunSpec(1, duration_us=2_000_000, plugins=[plugin]), file)
+    test.write_text(test.read_text().replace(".with_plugins(PLUGINS)", ""))
+    with pytest.raises((InputError, AssertionError), match=r"(?i)mine"):
+        runpy.run_path(str(test))["test_the_run_breaks_no_rule"]()
