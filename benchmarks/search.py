@@ -8,8 +8,8 @@ broken, or after S CPU-seconds. Both searches for a bug begin at the same seed, 
 With --property, it compares a campaign with the README's property test, without `kinds`, on the known bugs that break
 one of the four invariants. The test has as many examples as fit into the time.
 
-With --sweep, it compares seeds, seeds with branches, and `campaign --sweep` on those bugs. The last column is a search
-that gives half of the time to seeds, and half to the sweep, in turns.
+With --sweep, it compares seeds with `campaign --sweep` on those bugs. The last column is a search that gives half of
+the time to each, in turns. With --sweep and --branches, it compares branches with the sweep on all known bugs.
 """
 
 import argparse
@@ -57,7 +57,8 @@ def search(bug_id: str, first: int, branches: int | None, most_seconds: float, s
         is_found = any(violation.rule in bug.rules for violation in outcome.violations)
         if is_found or used_s >= most_seconds:
             break
-    return Search(used_s, is_found)
+    # A seed with branches can end long after the limit.
+    return Search(used_s, is_found and used_s <= most_seconds)
 
 
 def _in_turns(one: Search, other: Search, most_seconds: float) -> Search:
@@ -68,19 +69,25 @@ def _in_turns(one: Search, other: Search, most_seconds: float) -> Search:
 
 def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
     if options.sweep:
-        seeds, branched = (
-            search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches)
-        )
+        seeds = search(bug_id, options.first, options.branches or 0, options.seconds)
         swept = search(bug_id, options.first, 0, options.seconds, sweeps=True)
-        return [seeds, branched, swept, _in_turns(seeds, swept, options.seconds)]
+        return [seeds, swept] if options.branches else [seeds, swept, _in_turns(seeds, swept, options.seconds)]
     if options.property:
         tested = Search(*property_search(all_bugs()[bug_id], options.first, options.seconds))
         return [search(bug_id, options.first, options.branches or 0, options.seconds), tested]
     return [search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches)]
 
 
-def _candidates(of_invariants: bool) -> list[str]:
-    if not of_invariants:
+def _columns(options: argparse.Namespace) -> list[str]:
+    if options.sweep:
+        return ["branches", "sweep"] if options.branches else ["plain", "sweep", "half each"]
+    return ["campaign", "property"] if options.property else ["plain", "branches"]
+
+
+def _candidates(options: argparse.Namespace) -> list[str]:
+    if options.sweep and options.branches:
+        return list(all_bugs())
+    if not options.sweep and not options.property:
         return [bug_id for bug_id in all_bugs() if bug_id.startswith(_PUBLISHED)]
     rules = {
         rule.name
@@ -113,21 +120,17 @@ def main() -> None:
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
     parser.add_argument("--branches", type=int, help="for each seed (default: 16 for unusual seeds)")
     parser.add_argument("--property", action="store_true", help="compare a campaign with a property test")
-    parser.add_argument("--sweep", action="store_true", help="compare seeds and branches with the sweep")
+    parser.add_argument("--sweep", action="store_true", help="compare seeds, or branches, with the sweep")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
-    bug_ids = options.bug_ids or _candidates(options.property or options.sweep)
+    bug_ids = options.bug_ids or _candidates(options)
     sample = len(bug_ids) if options.sample is None else min(options.sample, len(bug_ids))
     if unknown := [bug_id for bug_id in bug_ids if bug_id not in all_bugs()]:
         parser.error(f"there is no bug {unknown[0]}; `fencepost bugs` lists them")
     if min(sample, options.seconds, options.jobs, 1 if options.branches is None else options.branches) <= 0:
         parser.error("--sample, --seconds, --branches and --jobs must be above 0")
     bug_ids, rows = sorted(random.Random(options.first).sample(bug_ids, sample)), []
-    columns = ["campaign", "property"] if options.property else ["plain", "branches"]
-    _row(
-        f"CPU-seconds from seed {options.first}",
-        ["plain", "branches", "sweep", "half each"] if options.sweep else columns,
-    )
+    _row(f"CPU-seconds from seed {options.first}", _columns(options))
     with ProcessPoolExecutor(options.jobs) as pool:
         for bug_id, searches in zip(bug_ids, pool.map(partial(_both, options), bug_ids), strict=True):
             _row(bug_id, searches)
@@ -135,10 +138,7 @@ def main() -> None:
     # To rank by one column would pick its bad luck, and flatter the other.
     hardest = sorted(rows, key=lambda row: math.prod(one.cpu_seconds for one in row))[2 * len(rows) // 3 :]
     _row("found", [sum(result.is_found for result in column) for column in zip(*rows, strict=True)])
-    _row(
-        "found by all" if options.sweep else "found by both",
-        [sum(all(result.is_found for result in row) for row in rows)],
-    )
+    _row("found by each search", [sum(all(result.is_found for result in row) for row in rows)])
     _row("median of the hardest third", list(map(_median, zip(*hardest, strict=True))))
     _row("mistakes found in a CPU-minute", list(map(_finds_per_minute, zip(*rows, strict=True))))
 
