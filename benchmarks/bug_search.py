@@ -21,7 +21,7 @@ from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
 

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -61,14 +61,16 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if not (0 < options.seconds <= 500 and options.runs > 0):
         parser.error("--seconds must be 1 to 500, and --runs more than 0")
 
-    def plan_of(records: int) -> Plan:
+    def plan_of(records: int) -> ApplicationPlan:
         command = [sys.executable, "-c", _APPLICATION, str(records)]
-        return in_virtual_time(Plan(describe({"command": command, "topics": ["orders:2"]}), real_time.perform))
+        return in_virtual_time(
+            ApplicationPlan(describe({"command": command, "topics": ["orders:2"]}), real_time.perform)
+        )
 
-    plan_of(1).run(Run("benchmark", 0), NO_PROGRESS)
+    plan_of(1).run(RunCase("benchmark", 0), NO_PROGRESS)
     plan, before, virtual_s = plan_of(_PER_SECOND * options.seconds), _cpu_s(), 0.0
     for seed in range(1, options.runs + 1):
-        result = plan.run(Run("benchmark", seed), NO_PROGRESS)
+        result = plan.run(RunCase("benchmark", seed), NO_PROGRESS)
         assert result.verdict == "valid", result.words()
         virtual_s += result.run.end_us / 1_000_000
     own_s, application_s = (now - earlier for now, earlier in zip(_cpu_s(), before, strict=True))

@@ -1,13 +1,14 @@
 """Workloads, runs, campaigns, replay, reports and the command line.
 
-Start with `results/runs/run.py`, which takes one spec to its verdict. `fencepost campaign` goes this way:
+Start with `verdict/run.py`, which takes one spec to its verdict. The folders are the stages of a run:
 
-    cli/commands/campaigns.py   options become a `RunSpec` (simulation/spec.py)
-    search/campaign.py          the loop gives each seed to a worker
-    search/seed.py              the worker runs the spec with that seed
-    simulation/execution.py     builds the cluster, and runs the workload, the faults and the recovery period
-    results/runs/result.py      `finish` gives the history to the checkers
-    results/terminal/           prints the verdict
+    simulation/spec         the input of a run, and the cluster that its seed chooses
+    simulation/workload     generates the clients' operations and the faults
+    simulation/execution    builds the cluster, and runs the workload, the faults and the recovery period
+    verdict                 gives the history to the checkers
+    results                 stores, explains and prints the result
+
+`cli` turns options into a spec, and `search` runs it with many seeds.
 
 The harness has no protocol code. The controller's election is in model/zk_controller/controller_election.py, the vote
 in model/raft/election.py, and the GC pause in nemesis/kinds/process.py.

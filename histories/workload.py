@@ -3,8 +3,8 @@
     write = Op("produce", topic="orders", partition=0, count=1, acks=-1, idempotent=True)
     write | Op(at_us=2_000_000, client=3)
 
-Users write an operation as a dictionary. `harness.simulation.operations` checks that, and declares the meaning of each
-field and the kinds that take it.
+Users write an operation as a dictionary. `harness.simulation.spec.operations` checks that, and declares the meaning of
+each field and the kinds that take it.
 """
 
 from collections.abc import Mapping, Sequence

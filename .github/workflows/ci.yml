@@ -34,7 +34,7 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/fencepost
-          key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/real/java/**', 'harness/cli/commands/real_kafka.py') }}
+          key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/real/java/**', 'harness/cli/commands/real/kafka.py') }}
       - run: .ci/run
         env:
           PYTHON: python${{ matrix.python }}

@@ -18,16 +18,17 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
-from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import SpecRun, drive, run
 from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal.output import print_run
 from fencepost.harness.results.violations.reported import report_to_data
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, begin
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.explanation import explain
+from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.kernel.scheduler import NODE, TIME_US, Timer
 from fencepost.model.kernel.transport import Item, Transport
 

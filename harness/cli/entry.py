@@ -57,20 +57,22 @@ _LIKE_LEVEL = ("--consistency", "--isolation")
 _OF_UNIX = ("exec", "client", "real")
 _UNIX_MODULES = ("fcntl", "grp", "pwd", "resource", "termios")
 _USE_WSL = "this command does not run on Windows itself; run it in WSL 2, which `wsl --install` sets up"
-#: The commands that have no module of their own name.
+#: The commands that are not in `command.py` of a package with their name.
 _HOMES = {
-    "exec": "application:exec_command",
-    "cluster": "application_cluster:cluster",
-    **{name: f"campaigns:{name}" for name in ("campaign", "soak")},
-    **{name: f"runs:{name}" for name in ("run", "report", "debug", "replay", "shrink", "serve")},
+    "exec": "application.command:exec_command",
+    "soak": "campaign.soak:soak",
+    "conform": "real.conform:conform",
+    **{name: f"{name}:{name}" for name in ("convert", "faults")},
+    **{name: f"application.{name}:{name}" for name in ("cluster", "client")},
+    **{name: f"runs.{name}:{name}" for name in ("run", "report", "debug", "replay", "shrink", "serve")},
 }
 
 
 def _load(name: str) -> click.Command:
     package = "fencepost.harness.cli.commands"
-    command: click.Command = imported(package, _HOMES.get(name, f"{name}:{name}"))
+    command: click.Command = imported(package, _HOMES.get(name, f"{name}.command:{name}"))
     if name == "real":
-        cast("click.Group", command).add_command(imported(package, "real_kafka:kafka"))
+        cast("click.Group", command).add_command(imported(package, "real.kafka:kafka"))
     return command
 
 

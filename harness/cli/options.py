@@ -275,7 +275,7 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
     if not paths or context.resilient_parsing:
         return ()
     from fencepost.harness.results.runs.rule_files import rules_of
-    from fencepost.harness.simulation.plugin_use import check_plugins, private_notes
+    from fencepost.harness.simulation.execution.plugin_use import check_plugins, private_notes
     from fencepost.harness.simulation.plugins.plugin import load_plugins
 
     plugins = load_plugins(paths, "--plugin")

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass, fields
 
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.workload import PARTITIONS
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.topics import PARTITIONS
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 

@@ -1,7 +1,6 @@
 """Decides from the options and the schedule whether a run tests its release as released, or repaired."""
 
 from fencepost.harness.run_options.given import ModelOptions
-from fencepost.harness.simulation.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     is_spec,
@@ -9,7 +8,8 @@ from fencepost.harness.simulation.schedules.schedule_file import (
 from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
 )
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 

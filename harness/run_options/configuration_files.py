@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.runtime.extras import install_hint
-from fencepost.harness.simulation.procedures.reading import is_procedure
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, mode_for, own_mode
-from fencepost.harness.simulation.spec_checks import check_shape
+from fencepost.harness.simulation.spec.procedures.reading import is_procedure
+from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import nearest

@@ -9,7 +9,7 @@ has them, and None if they will be generated. `draw_from` is the value of `--fau
 
 from fencepost.harness.run_options.configuration_files import consumer_options
 from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.simulation.spec import PLAIN, RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import all_entries

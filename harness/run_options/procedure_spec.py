@@ -5,11 +5,11 @@ from dataclasses import replace
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.own_settings import with_own_settings
 from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.simulation.json_fields import FieldReader, is_a, whole
-from fencepost.harness.simulation.procedures.reading import StepReader, read_metadata_level, setting_text
-from fencepost.harness.simulation.procedures.releases import other_release
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.json_fields import FieldReader, is_a, whole
+from fencepost.harness.simulation.spec.procedures.reading import StepReader, read_metadata_level, setting_text
+from fencepost.harness.simulation.spec.procedures.releases import other_release
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.features import settings_at
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, version_of

@@ -23,12 +23,7 @@ from fencepost.harness.run_options.given import DEFAULT_CLIENTS, NO_BUG, Simulat
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.runtime.text.plain import remark
-from fencepost.harness.simulation.line_times import long_enough
-from fencepost.harness.simulation.own_workload import with_own_operations, with_workload_file
 from fencepost.harness.simulation.plugins.faults import with_prefixes
-from fencepost.harness.simulation.procedures.faults import kinds_around_steps
-from fencepost.harness.simulation.procedures.reading import is_procedure
-from fencepost.harness.simulation.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     Simulation,
@@ -43,8 +38,13 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
     with_generated_faults,
     with_stored_run,
 )
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.line_times import long_enough
+from fencepost.harness.simulation.spec.procedures.reading import is_procedure
+from fencepost.harness.simulation.spec.release_defaults import with_release_timeouts
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
+from fencepost.harness.simulation.workload.own_workload import with_own_operations, with_workload_file
+from fencepost.harness.simulation.workload.procedure_faults import kinds_around_steps
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import INTERNAL_TOPICS

@@ -25,7 +25,7 @@ from fencepost.harness.search.branching.counts import BranchCounts
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.spec.spec import RunSpec
 
 #: The kind of a gap, and that of the claim which it leaves open.
 ReasonKind = tuple[GapKind, ClaimKind | None]

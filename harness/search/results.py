@@ -32,7 +32,7 @@ from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StoreP
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.simulation.plugins.plugin import Plugin
-from fencepost.harness.simulation.spec import RunSpec, names_own_workload
+from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.text.plurals import count

@@ -16,9 +16,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.harness.results.report.writing import report_failure
-from fencepost.harness.results.runs.plugin_checks import SEEDS_PER_REPETITION
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.results.violations.reported import violations_in
@@ -31,6 +29,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.shrinking.acceptance import acceptance_of
 from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
+from fencepost.harness.verdict.plugin_checks import SEEDS_PER_REPETITION
+from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories.errors import StoreError
 
 

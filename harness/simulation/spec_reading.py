@@ -8,7 +8,8 @@ required if it has no default. `whole(1)` accepts an integer of at least 1, and 
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.simulation.json_fields import (
+from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.spec.json_fields import (
     FieldReader,
     is_a,
     list_of_texts,
@@ -17,10 +18,9 @@ from fencepost.harness.simulation.json_fields import (
     whole,
     whole_numbers,
 )
-from fencepost.harness.simulation.plugins.plugin import Plugin
-from fencepost.harness.simulation.procedures.reading import stored_procedure
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, VERSION, RunSpec
-from fencepost.harness.simulation.spec_checks import RACK_FIELDS
+from fencepost.harness.simulation.spec.procedures.reading import stored_procedure
+from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
+from fencepost.harness.simulation.spec.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode

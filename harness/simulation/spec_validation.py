@@ -8,27 +8,24 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.line_times import ready_at
-from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.own_workload import with_own_operations
 from fencepost.harness.simulation.plugins.faults import expanded
-from fencepost.harness.simulation.procedures.validation import all_settings, check_procedure
-from fencepost.harness.simulation.spec import (
+from fencepost.harness.simulation.spec.line_times import ready_at
+from fencepost.harness.simulation.spec.operations.reading import read_operations
+from fencepost.harness.simulation.spec.procedures.validation import check_procedure
+from fencepost.harness.simulation.spec.schedule_checks import check_schedule_fits
+from fencepost.harness.simulation.spec.shape_checks import check_assignments, check_groups, check_racks, check_shape
+from fencepost.harness.simulation.spec.spec import (
     MIN_DURATION_US,
-    ON_ZOOKEEPER,
     RunSpec,
     config_of,
     plugin_info,
     uses_transactions,
 )
-from fencepost.harness.simulation.spec_checks import check_assignments, check_groups, check_racks, check_shape
-from fencepost.harness.simulation.stored_list import StoredList
-from fencepost.harness.simulation.timing import phases
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.harness.simulation.spec.stored_list import StoredList
+from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.workload.own_workload import with_own_operations
 from fencepost.histories.errors import InputError
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.text.durations import seconds
-from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
@@ -45,9 +42,7 @@ from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.schedule.lint import check_hand_written
 from fencepost.nemesis.schedule.reading import schedule_from_data
-from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 _MAX_DURATION_US = 24 * 3600 * 1_000_000
 
@@ -71,16 +66,11 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     if spec.procedure is not None:
         check_procedure(spec, schedule or where)
     if spec.faults is not None:
-        _check_schedule(spec, config, schedule or where, hand_written)
+        check_schedule_fits(spec, config, schedule or where, hand_written)
     if spec.workload is not None:
         check_groups(config, spec.mode, spec.operations)
     if hand_written:
         _check_last_operation(spec, config, schedule or where)
-
-
-def check_generated(spec: RunSpec, faults: list[Fault], where: str) -> None:
-    """Raise InputError if faults that a plugin has generated are impossible in the spec's cluster."""
-    _check_schedule(spec.with_schedule(faults), config_of(spec), where, hand_written=False)
 
 
 def _check_each_setting(spec: RunSpec, where: str) -> None:
@@ -170,48 +160,3 @@ def check_faults(faults: Any, where: str) -> list[Fault]:
 
 def _json_word(value: Any) -> str:
     return {dict: "an object without a list `faults`", str: "a text", type(None): "null"}.get(type(value), "a number")
-
-
-def _created_topics(spec: RunSpec) -> dict[str, int]:
-    """Return the number of partitions of each topic that the workload creates, or more."""
-    creations = [operation for operation in spec.operations if operation.f == "create-topic"]
-    return {creation.key: max(creation.partition_count, PARTITIONS) for creation in creations}
-
-
-def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
-    """Raise InputError if the schedule is impossible in the spec's cluster."""
-    faults = spec.schedule
-    shape = spec.shape
-    topology = Topology(
-        spec.mode,
-        () if spec.mode == "zk" else shape.controller_ids(),
-        shape.broker_ids(),
-        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (),
-        shape.client_ids(),
-        shape.rack_members(),
-        config.kafka.log_directories,
-    )
-    if spec.procedure is not None:
-        nodes = list(all_settings(spec, where))
-        topology = replace(
-            topology,
-            controllers=tuple(sorted({node for node, settings in nodes if settings.is_controller})),
-            brokers=tuple(sorted({node for node, settings in nodes if settings.is_broker})),
-            zookeepers=tuple(sorted({node for node, settings in nodes if settings.is_zookeeper})),
-            steps=len(spec.procedure.steps),
-        )
-    try:
-        check_schedule(faults, topology, where)
-        if hand_written:
-            partitions = {
-                **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
-                **_created_topics(spec),
-                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
-                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
-                SHARE_TOPIC: config.kafka.share_num_partitions,
-            }
-            if config.kafka.remote_storage_enable:
-                partitions[REMOTE_METADATA_TOPIC] = config.kafka.remote_metadata_partitions
-            check_hand_written(faults, topology, partitions, spec.duration_us, where)
-    except FaultError as error:
-        raise InputError(str(error)) from None

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any
 
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.wire.contents import ContentSpec

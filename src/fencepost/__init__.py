@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.results.runs.run import run
+    from fencepost.harness.verdict.run import run
     from fencepost.harness.results.runs.run_report import store_run
-    from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
-    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.execution.cluster_state import ClusterState, PartitionState
+    from fencepost.harness.simulation.spec.spec import RunSpec
     from fencepost.harness.simulation.spec_reading import spec_from_data
     from fencepost.histories.errors import FencepostError
     from fencepost.histories.event import Event
@@ -71,18 +71,18 @@ _HOMES = {
     "Verdict": "checkers.core.verdict",
     "Check": "histories.user_rule",
     "user_rule": "histories.user_rule",
-    "ClusterState": "harness.simulation.cluster_state",
+    "ClusterState": "harness.simulation.execution.cluster_state",
     "Event": "histories.event",
     "FencepostError": "histories.errors",
     "History": "histories.history",
-    "PartitionState": "harness.simulation.cluster_state",
+    "PartitionState": "harness.simulation.execution.cluster_state",
     "RunResult": "harness.results.runs.result",
-    "RunSpec": "harness.simulation.spec",
+    "RunSpec": "harness.simulation.spec.spec",
     "Shape": "model.configuration.shape",
     "StoredRun": "harness.results.debugger.stored_run",
     "open_run": "harness.results.debugger.stored_run",
     "read_history": "histories.history",
-    "run": "harness.results.runs.run",
+    "run": "harness.verdict.run",
     "spec_from_data": "harness.simulation.spec_reading",
     "store_run": "harness.results.runs.run_report",
     "HistoryResult": "harness.results.history_check",

@@ -9,7 +9,7 @@
 docs/reference/plugin-api.md lists the methods and attributes that later versions keep.
 """
 
-from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.simulation.plugins.parts import RunInfo, fault, target, workload
 from fencepost.histories.user_rule import user_rule
 from fencepost.model.broker.fetcher import ReplicaFetcher

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from kafka_configs import RELEASES, answers, definitions
 
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_names, server_fields

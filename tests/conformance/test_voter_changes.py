@@ -15,7 +15,7 @@ from real_side.voters import RealVoters
 from sequences.settings import jars_or_skip
 from steps.voters import CHANGES, FETCH_TIMEOUT_S, FIRST, SECOND, Change, VotersStatus
 
-from fencepost.harness.simulation.timing import latencies
+from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster

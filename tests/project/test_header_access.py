@@ -7,7 +7,7 @@ from typing import get_args
 from locations import ROOT
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.header import Header, TimingName
 from fencepost.model.configuration.known import modelled_fields, old_consumer_fields, zookeeper_fields
 

@@ -14,7 +14,7 @@ from kafka import errors as library
 from fencepost.harness.real.kafka.clients import pool
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.existing import cleanup
-from fencepost.harness.simulation.workload import TOPICS
+from fencepost.harness.simulation.spec.topics import TOPICS
 
 FOREIGN = "payroll-of-others"
 #: Never connected to: every client is replaced.

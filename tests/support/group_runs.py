@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 SECOND_US = 1_000_000
 

@@ -34,10 +34,10 @@ from fencepost.harness.property.cluster import deployments, marker
 from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.plugin import fixtures, settings
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
 from fencepost.harness.simulation.schedules.schedule_file import asked
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 RELEASED = ROOT / "tests" / "compatibility" / "released.json"
 #: Modules whose `__all__` is public, or what the documents import from them.

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.simulation.timing import latencies
+from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 
 POWER_LOSS: list[dict[str, Any]] = [

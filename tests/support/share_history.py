@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.share_groups.clients import ShareClients
 from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
 from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
 
 OF_SIMULATION = (ShareLocks, ShareRecords, ShareCoordinators)

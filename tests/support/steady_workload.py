@@ -10,9 +10,9 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     read_schedule,
     with_own_workload,
 )
-from fencepost.harness.simulation.spec import RunSpec, config_of, with_required_quorum
-from fencepost.harness.simulation.timing import phases
-from fencepost.harness.simulation.workload import sent_as_configured
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.workload.clients import sent_as_configured
 from fencepost.histories.store import read_json
 from fencepost.histories.workload import Op
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.store import read_json
 

@@ -7,7 +7,7 @@ from typing import Any
 from checked_history import results_of
 
 from fencepost.checkers.core.findings import Result
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
 from fencepost.histories.event import Event
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 
 def step(action: str, node: object = None, settings: object = None, **fields: object) -> dict[str, object]:

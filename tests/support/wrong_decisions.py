@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from fencepost.harness.results.runs.replay import first_difference
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.node import Node

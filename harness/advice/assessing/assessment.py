@@ -37,7 +37,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking import shrink_spec
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
-from fencepost.harness.simulation.release_defaults import Release
+from fencepost.harness.simulation.spec.release_defaults import Release
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 

@@ -14,8 +14,8 @@ from typing import TypeVar
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
-from fencepost.harness.simulation.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION, Release
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION, Release
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.model.configuration.cluster.precedence import (
     ELR,
     MIN_ISR,

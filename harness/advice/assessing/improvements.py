@@ -27,7 +27,7 @@ from fencepost.harness.advice.failures.simulator import Case, Cases, Simulator
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.results.rows import ONE_NODE, RANDOM, ROWS
 from fencepost.harness.advice.results.table import RowResult, Table
-from fencepost.harness.simulation.release_defaults import Release
+from fencepost.harness.simulation.spec.release_defaults import Release
 
 #: The rows in which the cost in availability is measured. A lost disk or power interrupts no more than a crash.
 _AVAILABILITY_ROWS = ("broker", "crash-during-maintenance", "rack", "crash-several-down")

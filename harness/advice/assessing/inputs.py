@@ -17,8 +17,8 @@ from fencepost.harness.cluster_files.described.placement import WeakPartitions
 from fencepost.harness.cluster_files.described.remote_metadata import remote_metadata_topics
 from fencepost.harness.cluster_files.described.slots import HostedLimits
 from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
-from fencepost.harness.simulation.release_defaults import Release
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.release_defaults import Release
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import GivenProperties
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR

@@ -17,7 +17,7 @@ from fencepost.harness.advice.compare.published import MAX_EXTRAPOLATION
 from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import FencepostError
 
 MOST_MEASURED = 1_000

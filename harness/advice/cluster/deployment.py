@@ -39,7 +39,7 @@ from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
 from fencepost.harness.cluster_files.docker.ensemble import file_facts, server_lines
 from fencepost.harness.cluster_files.reading.addresses import addressed_sites
 from fencepost.harness.cluster_files.syntax.positions import position_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.cluster.precedence import REPLICATION
 from fencepost.model.configuration.properties_file import Property

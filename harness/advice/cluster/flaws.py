@@ -5,8 +5,8 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.simulation.release_defaults import Release
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.release_defaults import Release
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.model.bugs.affected import Condition
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import flaws_of

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.shape import Shape
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from fencepost.harness.cluster_files.described.placement import WeakPartitions
 from fencepost.harness.cluster_files.described.slots import HostedLimits
 from fencepost.harness.cluster_files.described.topics import DescribedTopic, with_topic
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import TIERED_TOPIC, is_on
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, OFFSETS_REPLICATION, UNCLEAN

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from fencepost.harness.advice.failures.scenarios import OFFSETS_PARTITION, PARTITION
 from fencepost.harness.advice.results.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.results.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.timing import latencies
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.model.configuration.effective import EffectiveConfig
 
 

@@ -7,8 +7,8 @@ moments, which also keeps runs short.
 from collections.abc import Callable
 from dataclasses import replace
 
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
 from fencepost.histories.workload import Op
 from fencepost.model.metadata.placement import Placement

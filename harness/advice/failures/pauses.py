@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 
 
 class PauseLimit(NamedTuple):

@@ -7,7 +7,8 @@ to its clients. `copies` knows which records and commits were acknowledged, and 
 from fencepost.harness.advice.failures.copies import Copies
 from fencepost.harness.advice.failures.downtime import Waits
 from fencepost.harness.advice.failures.driver import Driver
-from fencepost.harness.simulation.workload import GROUPS, TOPICS
+from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import GROUPS
 from fencepost.histories.event import OK, Event
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig

@@ -25,8 +25,8 @@ from fencepost.harness.advice.results.outcome import (
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.model.configuration.shape import Shape
 
 #: A power loss keeps a random part of the page cache. Up to this many seeds are tried until it loses the last data.

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from fencepost.harness.advice.cluster.layout import Layout
 from fencepost.harness.advice.results.rows import EXPIRY, GC_PAUSE, ROWS
 from fencepost.harness.cluster_files.described.machines import Machine
-from fencepost.harness.simulation.workload import TOPICS
+from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.faults import Fault
 

@@ -56,9 +56,9 @@ from fencepost.harness.advice.results.outcome import (
 )
 from fencepost.harness.results.analysis.outages.measurement import Outage, outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
-from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.workload import GROUPS
+from fencepost.harness.simulation.execution.recovered import has_recovered
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.workload.clients import GROUPS
 from fencepost.histories.event import OK
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_TOPIC, is_on

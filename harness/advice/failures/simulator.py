@@ -20,7 +20,7 @@ from fencepost.harness.runtime.pool import WorkersLostError
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.words import workers_words
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 #: A scenario, or the seed of a run with random faults.
 Case = FailureScenario | int

@@ -16,8 +16,8 @@ from typing import Any
 from fencepost.harness.advice.failures.downtime import waits_of
 from fencepost.harness.advice.failures.driver import Driver
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.execution.recovered import has_recovered
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.event import OK
 from fencepost.histories.transaction_steps import Flush, Send
 from fencepost.histories.vocabulary import Poll

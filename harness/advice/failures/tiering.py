@@ -7,7 +7,7 @@ the topic. The user's own is assessed by itself.
 from dataclasses import replace
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from fencepost.harness.advice.assessing.changes import FACTORS, PLACEMENT
 from fencepost.harness.advice.cluster.flaws import exposures
 from fencepost.harness.advice.fixes.proposals import Proposal
-from fencepost.harness.simulation.release_defaults import Release
+from fencepost.harness.simulation.spec.release_defaults import Release
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, TRANSACTIONS_MIN_ISR
 
 

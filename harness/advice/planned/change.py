@@ -13,9 +13,9 @@ from fencepost.harness.advice.planned.upgrade import upgrade_of
 from fencepost.harness.cluster_files.described.description import Description, Platform
 from fencepost.harness.cluster_files.described.facts import Affects, Fact, FactName, unread
 from fencepost.harness.runtime.text.name_lists import some
-from fencepost.harness.simulation.procedures.releases import other_release
-from fencepost.harness.simulation.procedures.validation import check_settings
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.procedures.releases import other_release
+from fencepost.harness.simulation.spec.procedures.validation import check_settings
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.cluster.precedence import OFFSETS_REPLICATION

@@ -12,7 +12,7 @@ from fencepost.harness.cluster_files.described.description import Description, r
 from fencepost.harness.cluster_files.described.topics import KAFKAS_TOPICS
 from fencepost.harness.cluster_files.manifests.kubernetes import kind_of, resources
 from fencepost.harness.runtime.text.name_lists import some
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
 from fencepost.harness.cluster_files.described.description import Platform
 from fencepost.harness.cluster_files.described.storage import DIRECTORY_SETTINGS
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID
 from fencepost.model.procedures.settings import (

@@ -10,7 +10,7 @@ from fencepost.harness.cluster_files.described.description import Description, P
 from fencepost.harness.cluster_files.described.images import image_of, release_in
 from fencepost.harness.cluster_files.manifests.kubernetes import kind_of
 from fencepost.harness.formats.yaml_tree import text_at
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.configuration.features import (
     LEVEL_NAMES,

@@ -8,7 +8,7 @@ from enum import IntEnum
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.results.analysis.outages.totals import OutageStats
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 #: Markers for downtimes that no timeout ends. They exceed every real downtime, so `max` gives the worst.
 UNTIL_REPAIRED_US, PERMANENT_US = 1 << 60, 1 << 61

@@ -11,7 +11,7 @@ from fencepost.harness.advice.assessing.assessment import Advice
 from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, EXPIRY
 from fencepost.harness.advice.retention.policies import names_of
 from fencepost.harness.advice.retention.units import time_words
-from fencepost.harness.simulation.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
+from fencepost.harness.simulation.spec.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.text.plurals import count
 

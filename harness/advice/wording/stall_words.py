@@ -8,7 +8,7 @@ could not be measured.
 from typing import Any
 
 from fencepost.harness.advice.failures.stalls import CRASH, JOIN, LEAVE, LIMIT_US, RESTART, STUCK, TIMEOUT, Stalls
-from fencepost.harness.simulation.release_defaults import Release
+from fencepost.harness.simulation.spec.release_defaults import Release
 
 _CLEANUP = "transaction.abort.timed.out.transaction.cleanup.interval.ms"
 _VERIFICATION = "transaction.partition.verification.enable"

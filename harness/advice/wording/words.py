@@ -25,7 +25,7 @@ from fencepost.harness.advice.results.table import RowResult, Table, verdict_of
 from fencepost.harness.advice.wording.fact_words import WORDING, assumed_line, faults
 from fencepost.harness.runtime.text.name_lists import some, some_topics
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.released import missing_fixes

@@ -33,7 +33,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.run_records import Backlog
 from fencepost.harness.application.deployment.scenarios import PlannedFault
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
@@ -62,7 +62,7 @@ _HOPELESS_LAG_US = 45_000_000
 
 
 @dataclass(frozen=True, kw_only=True)
-class ClientPlan(Plan):
+class ClientPlan(ApplicationPlan):
     """What each run of `fencepost client` does.
 
     library: as the driver has described it.
@@ -75,7 +75,7 @@ class ClientPlan(Plan):
     properties: Mapping[str, str] = field(default_factory=dict)
     roles: Sequence[Role] = tuple(Role)
 
-    def jobs(self, run: Run) -> list[Job]:
+    def jobs(self, run: RunCase) -> list[Job]:
         """Return the work of each instance of the driver. A shrunk run keeps only the instances in `run.only`."""
         if (variant := variant_of(run)) is not None:
             return jobs_of_case(run.seed, self.properties, variant, self.library.calls)
@@ -96,7 +96,7 @@ class ClientPlan(Plan):
         """
         return violation.rule, violation.client_bug or "", *violation.details.symptom
 
-    def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+    def parts(self, run: RunCase, rule: str) -> dict[str, list[int]]:
         """For shrinking: return the instances of the client that this rule is about, if the run has others too."""
         role = next((guarantee.role for known, guarantee in GUARANTEES.items() if known.name == rule), None)
         roles = [] if role is None or run.only else [job["role"] for job in self.jobs(run)]
@@ -136,7 +136,7 @@ class ClientResult(ApplicationResult):
         self.sightings.add_rows(screen, self.verdict == "invalid")
 
 
-def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
+def perform(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> ApplicationResult:
     """Run a client library's producer, consumer and pipeline once under faults, and check them. Raises InputError."""
     assert isinstance(plan, ClientPlan)
     jobs = plan.jobs(run)
@@ -164,7 +164,7 @@ def _until_healed(fault: PlannedFault) -> PlannedFault:
     return replace(fault, remains=None, duration_us=UNTIL_HEALED_US)
 
 
-def _facts(library: Library, run: Run, jobs: Sequence[Job]) -> ClientFacts:
+def _facts(library: Library, run: RunCase, jobs: Sequence[Job]) -> ClientFacts:
     """Return what the checker must know of this run, such as the classes of its injected errors."""
     errors = [fault for fault in run.faults if isinstance(fault, Fault) and fault.kind == Fail.name]
     classes = {f"{fault.request}:{fault.error}": _class_of(str(fault.request), str(fault.error)) for fault in errors}
@@ -200,7 +200,7 @@ def _class_of(request: str, error: str) -> ErrorClass | None:
 
 
 def _conduct(
-    plan: ClientPlan, run: Run, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener
+    plan: ClientPlan, run: RunCase, jobs: list[Job], cluster: LiveCluster, watch: ProgressListener
 ) -> tuple[Transcript, list[Waste], set[str]]:
     """Start the drivers and their input, and poll the conductor until the run is over or out of time."""
     server, roles = cluster.server, [job["role"] for job in jobs]

@@ -16,7 +16,7 @@ from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.perform import ClientPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State
 from fencepost.harness.application.sweep.grid import Grid
@@ -68,13 +68,13 @@ class SweepingSubject(ApplicationSubject):
         yield Round("sweep", cases, len(cases), self.is_limited, _SHARE if self.is_limited else 1)
         yield from super().rounds(campaign)
 
-    def repetition_of(self, outcome: SeedOutcome) -> Run:
+    def repetition_of(self, outcome: SeedOutcome) -> RunCase:
         return next((case.run for case in self.cases if case.name == outcome.case), None) or super().repetition_of(
             outcome
         )
 
 
-def _run_case(plan: Plan, case: SweepCase, delay_s: float, store_policy: StorePolicy) -> SeedOutcome:
+def _run_case(plan: ApplicationPlan, case: SweepCase, delay_s: float, store_policy: StorePolicy) -> SeedOutcome:
     outcome = run_in_worker(plan, case.run, store_policy, delay_s=delay_s)
     # If the only gap is that the request never came, say so. The campaign tolerates NOT_TRIGGERED.
     if outcome.gaps and all(gap.kind.reported == GapKind.FAULT_MISSED for gap in outcome.gaps):

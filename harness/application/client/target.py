@@ -16,7 +16,7 @@ from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.cases import Row, SweepCase
 from fencepost.harness.application.sweep.target import StepFault
 from fencepost.harness.wire.broker.census import Tallies
@@ -112,7 +112,7 @@ class RoleTarget:
             column=step_fault.column,
             what=step_fault.what,
             area=step_fault.area,
-            run=Run(name, self.watched.run.spec.seed, faults, is_quiet=True, only=[self.instance]),
+            run=RunCase(name, self.watched.run.spec.seed, faults, is_quiet=True, only=[self.instance]),
             likelihood=step_fault.likelihood,
             is_slow=step_fault.is_slow,
         )

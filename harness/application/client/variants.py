@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.rules import Role, Usage
 from fencepost.harness.application.client.loads import Load
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS
 from fencepost.harness.results.report.writing import SHRUNK
 
@@ -69,7 +69,7 @@ class Variant(NamedTuple):
     load: Load | None
 
 
-def variant_of(run: Run) -> Variant | None:
+def variant_of(run: RunCase) -> Variant | None:
     """Return how the driver must use the library in this run, or None if it is no case of a sweep."""
     if not run.name.startswith(PREFIX):
         return None

@@ -8,7 +8,7 @@ means that the answer is not known at the moment, as during an election.
 from typing import Any
 
 from fencepost.harness.application.cluster.topic_access import without_undecided_and_aborted
-from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.fault_lines import SYNTAX
 from fencepost.nemesis.kinds import KINDS

@@ -8,14 +8,16 @@ ended in its place.
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.results import load
 from fencepost.harness.application.results.missed_faults import why_not_connected
 from fencepost.harness.wire.execution import WireExecution
 
 
-def with_gap_if_not_connected(server: ClusterServer, run_record: RunRecord, has_processes: bool) -> RunRecord:
+def with_gap_if_not_connected(
+    server: ClusterServer, run_record: LiveClusterRecord, has_processes: bool
+) -> LiveClusterRecord:
     """Return the record with a gap if the application did not use the cluster.
 
     has_processes: Fencepost has started the application.
@@ -31,7 +33,7 @@ def with_gap_if_not_connected(server: ClusterServer, run_record: RunRecord, has_
     )
 
 
-def with_gap_if_cluster_was_late(server: ClusterServer, run_record: RunRecord) -> RunRecord:
+def with_gap_if_cluster_was_late(server: ClusterServer, run_record: LiveClusterRecord) -> LiveClusterRecord:
     """Add a reason for UNKNOWN to a run's record if the simulation could not keep up with the real clock."""
     why = load.why_cluster_was_late(server.execution, run_record, server.lag)
     if why is None:

@@ -5,7 +5,7 @@ where a topic has its ids, only dead letters are searched: any other output with
 """
 
 from fencepost.harness.application.cluster.dumper import TopicDumper
-from fencepost.harness.application.deployment.run_records import FoundIds, RunRecord, UnusualRecord
+from fencepost.harness.application.deployment.run_records import FoundIds, LiveClusterRecord, UnusualRecord
 from fencepost.harness.application.effects.items import Item
 from fencepost.harness.application.effects.reading import record_item
 from fencepost.harness.application.effects.traces import Traces
@@ -15,7 +15,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppRecords
 
 
-def found_ids(execution: WireExecution, run_record: RunRecord) -> FoundIds:
+def found_ids(execution: WireExecution, run_record: LiveClusterRecord) -> FoundIds:
     """Return the ids of the records that can be matched with an input only by their content."""
     expected = run_record.expected
     if expected.needs_baseline or not (expected.pipelines and run_record.setup.feeds):
@@ -60,7 +60,7 @@ def found_ids(execution: WireExecution, run_record: RunRecord) -> FoundIds:
     return FoundIds(by_batch, list(map(id_of, items, old_ids)) if mutated_input.topic in searched else ())
 
 
-def _declared_ids(execution: WireExecution, run_record: RunRecord, spec: ContentSpec) -> dict[int, str | None]:
+def _declared_ids(execution: WireExecution, run_record: LiveClusterRecord, spec: ContentSpec) -> dict[int, str | None]:
     """Return the hashed id of each input: of a record by `--key`, and of an HTTP request by its feed's `id`."""
     ids = {sent.number: spec.hashes_of_texts([sent.id])[0] for sent in run_record.fed.requests}
     for number, topic, record in run_record.fed.records:

@@ -11,9 +11,9 @@ from dataclasses import replace
 
 from fencepost.harness.application.cluster.control import SkippedFaultError
 from fencepost.harness.application.dependencies.running import require_dependency
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import GivenFault, planned_faults
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.deployment.run_records import FaultRecord
 from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
@@ -35,7 +35,7 @@ from fencepost.nemesis.core.faults import Fault, as_requested
 class FaultScheduler:
     """Adds the faults of one run to the cluster's schedule, and keeps their `record`. Any thread may call it."""
 
-    def __init__(self, server: ClusterServer, plan: RunPlan) -> None:
+    def __init__(self, server: ClusterServer, plan: LiveClusterPlan) -> None:
         self._server = server
         self._plan = plan
         #: It is replaced only under the server's lock.

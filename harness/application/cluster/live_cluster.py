@@ -1,7 +1,7 @@
 """A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients.
 
-`LiveCluster` is the public class. Its arguments become a `RunPlan`. Its `server` has the sockets and the simulation
-behind them, and its `application` has the user's processes, input and checking commands.
+`LiveCluster` is the public class. Its arguments become a `LiveClusterPlan`. Its `server` has the sockets and the
+simulation behind them, and its `application` has the user's processes, input and checking commands.
 """
 
 import contextlib
@@ -13,10 +13,10 @@ from typing import Any, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster import ending, recovery
-from fencepost.harness.application.cluster.application_run import ApplicationRun
 from fencepost.harness.application.cluster.control import routes_of
 from fencepost.harness.application.cluster.control_port import ControlPort
 from fencepost.harness.application.cluster.fed_input import feed_notes
+from fencepost.harness.application.cluster.running_application import RunningApplication
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.topic_access import (
     Data,
@@ -32,10 +32,10 @@ from fencepost.harness.application.cluster.watch import ProgressWatch
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment import arguments
 from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan, Outputs
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.diagnostics import Diagnostics
-from fencepost.harness.application.deployment.run_plan import Outputs, RunPlan
-from fencepost.harness.application.deployment.run_records import Backlog, RunRecord
+from fencepost.harness.application.deployment.run_records import Backlog, LiveClusterRecord
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence
 from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -133,9 +133,9 @@ class LiveCluster:
         oauth: bool = False,
         token_lifetime: str | float | None = None,
     ) -> None:
-        self._set_up(RunPlan(describe(locals()), seed, baseline, directory))
+        self._set_up(LiveClusterPlan(describe(locals()), seed, baseline, directory))
 
-    def _set_up(self, plan: RunPlan) -> None:
+    def _set_up(self, plan: LiveClusterPlan) -> None:
         deployment, options = plan.deployment, plan.deployment.cluster
         if plan.baseline is not None and not plan.expected.needs_baseline:
             raise InputError("baseline: use it with expect='baseline' or expect='final'")
@@ -152,7 +152,7 @@ class LiveCluster:
         self.gaps: list[str] = []
         #: What `result` has returned, if it was called.
         self.last_result: ApplicationResult | None = None
-        self.application = ApplicationRun(plan, self.server, self.dependencies, self.variables, self.diagnostics)
+        self.application = RunningApplication(plan, self.server, self.dependencies, self.variables, self.diagnostics)
         self.supervisors = self.application.processes.supervisors
         self._writer = Writer(self.server)
         self._has_ended = False
@@ -465,7 +465,7 @@ class LiveCluster:
             result.store(self.store, "live", self.keeps_records, os.environ.get("PYTEST_CURRENT_TEST", ""))
             raise AssertionError(result.words())
 
-    def _completed(self, run_record: RunRecord) -> RunRecord:
+    def _completed(self, run_record: LiveClusterRecord) -> LiveClusterRecord:
         """Add the cluster's own notes and reasons for UNKNOWN to a run's record. Subclasses add their clock."""
         run_record = run_record.with_gaps(*(Gap(GapKind.NOT_CHECKED, why) for why in self.gaps + self.unknown_topics))
         run_record = ending.with_gap_if_not_connected(self.server, run_record, self.has_processes)
@@ -477,7 +477,7 @@ class LiveCluster:
 
 
 class DeployedCluster(LiveCluster):
-    """A `LiveCluster` that is built from a `RunPlan` instead of from keyword arguments."""
+    """A `LiveCluster` that is built from a `LiveClusterPlan` instead of from keyword arguments."""
 
-    def __init__(self, plan: RunPlan) -> None:
+    def __init__(self, plan: LiveClusterPlan) -> None:
         self._set_up(plan)

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.cluster.injection import FaultScheduler
 from fencepost.harness.application.deployment.checking_commands import CheckingCommands
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.diagnostics import Diagnostics
 from fencepost.harness.application.deployment.headers import running_header
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.deployment.run_records import SetupRecord
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 
@@ -16,7 +16,7 @@ from fencepost.harness.application.processes.cluster_server import ClusterServer
 class RunContext:
     """A run whose setup has ended: its fixed inputs, and the parts that the services call."""
 
-    plan: RunPlan
+    plan: LiveClusterPlan
     setup: SetupRecord
     server: ClusterServer
     faults: FaultScheduler

@@ -24,9 +24,9 @@ from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.unusual_input import UnusualWriter
 from fencepost.harness.application.cluster.waiting import State
 from fencepost.harness.application.cluster.watch import Status
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.feeds import Feed
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.deployment.run_records import ScriptRecord, ServicesRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -55,7 +55,7 @@ def stretch_of(feeds: Sequence[Feed]) -> float:
     return min(_MOST_STRETCH, max(1, _USUAL_PER_SECOND / min(feed.per_second for feed in feeds)))
 
 
-def fixed_amount_us(plan: RunPlan, feeds: Sequence[Feed]) -> int | None:
+def fixed_amount_us(plan: LiveClusterPlan, feeds: Sequence[Feed]) -> int | None:
     """Return for how long the feeds must write, or None if the run's script may choose.
 
     Runs whose outputs are compared with each other need the same input.
@@ -66,7 +66,7 @@ def fixed_amount_us(plan: RunPlan, feeds: Sequence[Feed]) -> int | None:
     return plan.deployment.duration_us or (least_us(feeds) if is_fixed else None)
 
 
-def fitted(steps: Sequence[ScriptStep], plan: RunPlan, feeds: Sequence[Feed]) -> list[ScriptStep]:
+def fitted(steps: Sequence[ScriptStep], plan: LiveClusterPlan, feeds: Sequence[Feed]) -> list[ScriptStep]:
     """Return a script's steps with their input scaled, so that it adds up to the total input of the run."""
     if steps and steps[-1].action is Action.PROLONG:
         return [*fitted(steps[:-1], plan, feeds), steps[-1]]

@@ -12,7 +12,7 @@ from fencepost.harness.application.cluster.dumper import OutsideDump, TopicDumpe
 from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.waiting import State, Wait, awaited
 from fencepost.harness.application.dependencies.running import RunningDependencies
-from fencepost.harness.application.deployment.run_records import FeedRecord, RunRecord, UnusualRecord
+from fencepost.harness.application.deployment.run_records import FeedRecord, LiveClusterRecord, UnusualRecord
 from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.expected import ServiceInput
 from fencepost.harness.application.effects.files import data_files_in
@@ -146,7 +146,7 @@ class Tracer:
         if self._is_needed():
             self._last = OutsideDump(self._plan.deployment, self._dependencies, self._directory)
 
-    def record(self, run_record: RunRecord) -> tuple[Observation | None, list[Gap]]:
+    def record(self, run_record: LiveClusterRecord) -> tuple[Observation | None, list[Gap]]:
         """Return where the input of a finished run has arrived, or else what could not be read."""
         if self._last is None:
             return None, []

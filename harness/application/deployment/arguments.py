@@ -17,7 +17,7 @@ from pathlib import Path
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
 from fencepost.harness.application.deployment.description import Deployment, Expectations, Pipeline
 from fencepost.harness.application.effects.places import is_place
-from fencepost.harness.simulation.spec_checks import check_shape
+from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.payloads.coding import normalized
 from fencepost.harness.wire.payloads.ids import read_place

@@ -12,8 +12,8 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.application.deployment.run_plan import Outputs, RunPlan
-from fencepost.harness.application.deployment.run_records import RunRecord, UnusualRecord
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan, Outputs
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord, UnusualRecord
 from fencepost.harness.application.effects.outboxes import held_inputs
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
@@ -27,7 +27,7 @@ from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppJoin, Ap
 
 
 def running_header(
-    execution: WireExecution, plan: RunPlan, first_event: int, held_ids: Sequence[str], healed_us: list[int]
+    execution: WireExecution, plan: LiveClusterPlan, first_event: int, held_ids: Sequence[str], healed_us: list[int]
 ) -> ApplicationHeader:
     """Return the description of the application that the checkers need, as far as it is known during the run.
 
@@ -58,7 +58,7 @@ def running_header(
     )
 
 
-def final_header(execution: WireExecution, run_record: RunRecord, gaps: Iterable[Gap]) -> Header:
+def final_header(execution: WireExecution, run_record: LiveClusterRecord, gaps: Iterable[Gap]) -> Header:
     """Return the header of a finished run. Records' ids, keys and values appear in it only as salted hashes."""
     missing = execution.missing_features()
     gaps = [*(Gap(GapKind.MISSING_FEATURE, gap) for gap in missing.values()), *gaps]
@@ -73,7 +73,7 @@ def final_header(execution: WireExecution, run_record: RunRecord, gaps: Iterable
 
 
 def _final_application_header(
-    execution: WireExecution, run_record: RunRecord, gaps: Iterable[Gap]
+    execution: WireExecution, run_record: LiveClusterRecord, gaps: Iterable[Gap]
 ) -> ApplicationHeader:
     contents, kinds = execution.wire_spec.contents or ContentSpec(), {gap.message: gap.kind.value for gap in gaps}
     healed_us = [

@@ -1,7 +1,7 @@
 """The output of one run of an application: all that has happened and that the history does not show.
 
 Each part of a run, such as the feeder or the checking commands, keeps its own state and reports it as a frozen record.
-A `RunRecord` has them all. The verdict depends only on that and on the history.
+A `LiveClusterRecord` has them all. The verdict depends only on that and on the history.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.http_requests import HttpRequest
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.effects.observation import Observation
 from fencepost.harness.application.processes.records import ProcessRecord
 from fencepost.harness.wire.broker.census import Tallies
@@ -47,7 +47,7 @@ class FeedRecord:
     records: each with its `${id}` and its topic.
     requests: in the order of their answers.
     failing_service: the one whose requests have failed. Its output is shown.
-    failures, gaps, notes: as those of a `RunRecord`.
+    failures, gaps, notes: as those of a `LiveClusterRecord`.
     """
 
     written_us: int = 0
@@ -235,10 +235,10 @@ class ClockRecord:
 
 
 @dataclass(frozen=True, slots=True)
-class RunRecord:
+class LiveClusterRecord:
     """The plan of one run of an application, and the records of all its parts."""
 
-    plan: RunPlan
+    plan: LiveClusterPlan
     setup: SetupRecord = field(default_factory=SetupRecord)
     faults: FaultRecord = field(default_factory=FaultRecord)
     services: ServicesRecord = field(default_factory=ServicesRecord)
@@ -291,6 +291,6 @@ class RunRecord:
         """The part of the history after the setup and before the checking commands."""
         return slice(self.setup.first_event, self.last_event)
 
-    def with_gaps(self, *gaps: Gap) -> "RunRecord":
+    def with_gaps(self, *gaps: Gap) -> "LiveClusterRecord":
         """Return a copy with further reasons against VALID."""
         return replace(self, gaps=(*self.gaps, *gaps))

@@ -20,12 +20,12 @@ from fencepost.harness.application.discovery.redirections import Redirections
 from fencepost.harness.application.discovery.sample import GivenInput
 from fencepost.harness.application.discovery.watching import Watcher
 from fencepost.harness.application.processes.fixed_hosts import can_redirect
-from fencepost.harness.application.running.plan import Plan, Time
+from fencepost.harness.application.running.plan import ApplicationPlan, Time
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.spec import Topic
 
 
-def discover(plan: Plan, hints: Hints, seed: int, progress: ProgressListener) -> Discovery:
+def discover(plan: ApplicationPlan, hints: Hints, seed: int, progress: ProgressListener) -> Discovery:
     """Run the plan's services, and return what they do and need. Raises InputError."""
     return _Attempts(plan, hints, seed, progress).discover()
 
@@ -33,7 +33,7 @@ def discover(plan: Plan, hints: Hints, seed: int, progress: ProgressListener) ->
 class _Attempts:
     """Finds the input of an application, and then its effects."""
 
-    def __init__(self, plan: Plan, hints: Hints, seed: int, progress: ProgressListener) -> None:
+    def __init__(self, plan: ApplicationPlan, hints: Hints, seed: int, progress: ProgressListener) -> None:
         self._plan = plan
         self._hints = hints
         self._seed = seed
@@ -109,7 +109,10 @@ class _Attempts:
         return learn(partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates)))
 
     def _observe(
-        self, plan: Plan, new_observer: Callable[[LiveCluster, ProgressListener], Observer], deployment: Deployment
+        self,
+        plan: ApplicationPlan,
+        new_observer: Callable[[LiveCluster, ProgressListener], Observer],
+        deployment: Deployment,
     ) -> Discovery:
         return observe(replace(plan, deployment=deployment), self._seed, new_observer, self._progress)
 
@@ -130,7 +133,7 @@ class _Attempts:
                 if not (feed.endpoint or feed.samples or feed.command):
                     self._put_feed(replace(given.feed, topic=feed.topic))
 
-    def _record(self, plan: Plan, producer: Service, may_replace: Callable[[Feed], bool]) -> Discovery:
+    def _record(self, plan: ApplicationPlan, producer: Service, may_replace: Callable[[Feed], bool]) -> Discovery:
         """Run a producer by itself, and make feeds of its records, unless that fails."""
         alone = replace(
             self._deployment,

@@ -19,7 +19,7 @@ from fencepost.harness.application.discovery.unique_ids import ShortRun, run_bri
 from fencepost.harness.application.discovery.watching import NO_COMMIT
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.effects.places import Demand
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.second_control import expected_effects
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.histories.text.durations import rough_duration
@@ -30,7 +30,7 @@ _RECORDS = 40
 _PATIENCE_US = 35_000_000
 
 
-def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: ProgressListener) -> Discovery:
+def find_effects(plan: ApplicationPlan, discovery: Discovery, seed: int, progress: ProgressListener) -> Discovery:
     """Return the discovery with its final feeds, and the places that their input reaches. Raises InputError."""
     if not discovery.feeds or discovery.has_ended:
         return discovery
@@ -47,7 +47,7 @@ def find_effects(plan: Plan, discovery: Discovery, seed: int, progress: Progress
             f"add {effects_line(idle[0].setting, Demand.IGNORED)}"
         )
         return replace(discovery, failures=[failure], fruitless=discovery.fed)
-    run = Run("init", seed, is_quiet=True)
+    run = RunCase("init", seed, is_quiet=True)
     completed = replace(plan, deployment=_completed(plan.deployment, discovery))
     short_run = run_briefly(completed, run, _PATIENCE_US if discovery.uncommitted else None, progress)
     record = short_run.result.record
@@ -83,7 +83,7 @@ def _with_effects(
 
 
 def _with_repeating_keys(
-    short_run: ShortRun, run: Run, users_topics: list[str], progress: ProgressListener
+    short_run: ShortRun, run: RunCase, users_topics: list[str], progress: ProgressListener
 ) -> list[Feed]:
     """Return the feeds changed to use only a few record keys, so that the order within a key can be checked.
 

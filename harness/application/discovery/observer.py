@@ -19,7 +19,7 @@ from fencepost.harness.application.processes.connection_guard import is_usual_po
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.output_tail import LINE_LENGTH
 from fencepost.harness.application.results.wrong_address import tried_brokers
-from fencepost.harness.application.running.plan import Plan, Run, run_directory
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.server import LOOPBACK
@@ -31,7 +31,7 @@ _BACKOFF_US = 1_000_000
 
 
 def observe(
-    plan: Plan,
+    plan: ApplicationPlan,
     seed: int,
     new_observer: Callable[[LiveCluster, ProgressListener], "Observer"],
     progress: ProgressListener,
@@ -45,7 +45,7 @@ def observe(
     plan = replace(plan, deployment=replace(plan.deployment, cluster=options, expected=expected))
     with (
         run_directory() as directory,
-        plan.new_cluster(Run("init", seed, directory=Path(directory)), progress) as cluster,
+        plan.new_cluster(RunCase("init", seed, directory=Path(directory)), progress) as cluster,
     ):
         if not set_up(cluster, plan.output, progress):
             return Discovery(failures=list(cluster.diagnostics.failures), output=list(cluster.diagnostics.output))

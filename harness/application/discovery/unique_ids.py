@@ -12,7 +12,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.discovery.sample import repeating_ids, with_unique
 from fencepost.harness.application.effects.traces import REQUESTS
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run, run_directory
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
 _MOST_FIELDS = 8
@@ -22,7 +22,7 @@ _MOST_FIELDS = 8
 class ShortRun:
     """One run without faults."""
 
-    plan: Plan
+    plan: ApplicationPlan
     result: ApplicationResult
 
     @property
@@ -58,7 +58,7 @@ class ShortRun:
         return len(feed.samples) < 2 and self.changed_places != self.traced_places(*self.plan.deployment.feeds)
 
 
-def run_briefly(plan: Plan, run: Run, patience_us: int | None, progress: ProgressListener) -> ShortRun:
+def run_briefly(plan: ApplicationPlan, run: RunCase, patience_us: int | None, progress: ProgressListener) -> ShortRun:
     """Perform a run whose verdict does not count. Raises InputError.
 
     patience_us: how long a service may be without progress, unless the user has said that; None for the usual time.
@@ -70,7 +70,7 @@ def run_briefly(plan: Plan, run: Run, patience_us: int | None, progress: Progres
         return ShortRun(plan, plan.perform(limited, run._replace(directory=Path(directory)), progress))
 
 
-def with_arriving_tokens(best: ShortRun, run: Run, patience_us: int, progress: ProgressListener) -> ShortRun:
+def with_arriving_tokens(best: ShortRun, run: RunCase, patience_us: int, progress: ProgressListener) -> ShortRun:
     """Return the first run in which tokens reach the most places. That may be the given one. Raises InputError."""
     for index, feed in enumerate(best.plan.deployment.feeds):
         # A change that shows nothing by itself stays: a service may drop each record whose `event_id` it has seen.

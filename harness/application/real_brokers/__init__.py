@@ -9,5 +9,5 @@ differ: each node of the simulation stands in for a real one, and passes its req
 - `stand_ins`: the nodes, with the faults that they support.
 - `relay`, `responses`: a request's way to the real broker, and what the history needs of its response.
 - `survey`, `batch_names`: the leaders and logs of the real cluster, as Fencepost's own client reads them.
-- `execution`, `plan`: one run, and its place in a `Plan`.
+- `execution`, `plan`: one run, and its place in an `ApplicationPlan`.
 """

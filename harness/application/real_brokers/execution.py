@@ -16,8 +16,8 @@ from fencepost.harness.application.real_brokers.relay import Relay
 from fencepost.harness.application.real_brokers.servers import RealServers
 from fencepost.harness.application.real_brokers.stand_ins import IN_SYNC, StandInCluster, why_needs_model
 from fencepost.harness.application.real_brokers.survey import Survey
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.timing import latencies
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind

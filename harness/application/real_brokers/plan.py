@@ -1,4 +1,4 @@
-"""Gives each run of a `Plan` real brokers of its own.
+"""Gives each run of an `ApplicationPlan` real brokers of its own.
 
 A plan says how to run the user's application, and its `Time` makes the cluster of each run. This one starts real Kafka,
 and puts a relay before each broker, so that Fencepost still sees the clients' requests and can inject network faults.
@@ -9,12 +9,12 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
-from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.real_brokers.execution import RealExecution, RelayServer
 from fencepost.harness.application.real_brokers.servers import RealServers
 from fencepost.harness.application.real_brokers.stand_ins import why_needs_model
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Run, Time
+from fencepost.harness.application.running.plan import RunCase, Time
 from fencepost.harness.real.java.class_paths import release_of
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.results.runs.program_files import digest_of
@@ -43,7 +43,7 @@ class OnRealKafka(Time):
 
     class_path: str
 
-    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> LiveCluster:
         watch.begin("starting the servers")
         return _RealKafkaCluster(run_plan, self.class_path)
 
@@ -57,7 +57,7 @@ class OnRealKafka(Time):
 class _RealKafkaCluster(DeployedCluster):
     """A `LiveCluster` on real brokers. They keep running after `stop`, because `result` reads their logs."""
 
-    def __init__(self, run_plan: RunPlan, class_path: str) -> None:
+    def __init__(self, run_plan: LiveClusterPlan, class_path: str) -> None:
         self._class_path = class_path
         # The base class calls `_new_server`. If anything fails, the stack ends the servers; `pop_all` keeps them.
         with ExitStack() as self._servers:

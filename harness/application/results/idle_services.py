@@ -3,7 +3,7 @@
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.harness.application.deployment.description import Service
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppRequest
 
@@ -13,13 +13,13 @@ _OWN_ADDRESS = (
 )
 
 
-def idle_service_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
+def idle_service_notes(execution: WireExecution, run_record: LiveClusterRecord) -> list[str]:
     """Return a note for each service without a pipeline that sent no Kafka request. It may only be a helper."""
     idle = [service for service in _idle_services(execution, run_record) if not service.pipelines]
     return [f"service {service.name} neither read nor wrote, so it was not tested" for service in idle]
 
 
-def idle_service_gaps(execution: WireExecution, run_record: RunRecord) -> list[Gap]:
+def idle_service_gaps(execution: WireExecution, run_record: LiveClusterRecord) -> list[Gap]:
     """Return reasons for UNKNOWN: a pipeline's service sent no request, or instances cannot be told apart."""
     lost = [
         service.name
@@ -49,7 +49,7 @@ def idle_service_gaps(execution: WireExecution, run_record: RunRecord) -> list[G
     return [Gap(GapKind.NOT_CHECKED, f"{who} neither read nor wrote, so it was not tested; {advice}") for who in idle]
 
 
-def _idle_services(execution: WireExecution, run_record: RunRecord) -> list[Service]:
+def _idle_services(execution: WireExecution, run_record: LiveClusterRecord) -> list[Service]:
     """Return the services that sent no Kafka request while others did.
 
     One that takes HTTP requests is not idle, because it may fill an outbox.

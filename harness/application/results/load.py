@@ -8,7 +8,7 @@ verdict UNKNOWN. Only the delays of the run's own processes count, not the machi
 from collections.abc import Sequence
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import Lag
@@ -18,7 +18,7 @@ from fencepost.histories.text.durations import rough_duration
 _MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25
 
 
-def why_cluster_was_late(execution: WireExecution, run_record: RunRecord, lag: Lag) -> str | None:
+def why_cluster_was_late(execution: WireExecution, run_record: LiveClusterRecord, lag: Lag) -> str | None:
     """Return a reason if the simulation could not follow the wall clock."""
     # `lag.max_us` is the longest delay. `lag.skipped_us` is all the real time that the simulation never made up, so the
     # real length of the run is its simulated length plus that.

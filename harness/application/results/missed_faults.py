@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS
 from fencepost.harness.application.deployment.security import why_shut_out
 from fencepost.harness.application.results.missed_processes import idle_scenarios, missed_processes
@@ -32,7 +32,7 @@ from fencepost.nemesis.core.events import EXITED
 from fencepost.nemesis.core.faults import Fault
 
 
-def missed_faults(execution: WireExecution, run_record: RunRecord) -> tuple[list[str], list[Gap]]:
+def missed_faults(execution: WireExecution, run_record: LiveClusterRecord) -> tuple[list[str], list[Gap]]:
     """Return the scenarios that did not happen, and a reason for UNKNOWN for each fault without an effect."""
     events, unmet = execution.recorder.events, _unmet_faults(execution)
     missed = []
@@ -68,7 +68,7 @@ def _unmet_faults(execution: WireExecution) -> set[int]:
     return unmet
 
 
-def _why_unmet(indexes: set[int], execution: WireExecution, run_record: RunRecord) -> list[str]:
+def _why_unmet(indexes: set[int], execution: WireExecution, run_record: LiveClusterRecord) -> list[str]:
     """Return a sentence for each of these faults that never reached its `until`, or that names no real partition."""
     faults, injected = execution.spec.schedule, injected_faults(execution.recorder.events)
     reasons = [f"fault {index} never reached its until" for index in sorted(indexes & injected)]
@@ -95,7 +95,7 @@ def _of_instances(events: Sequence[Event], instances: Sequence[int] | None) -> S
     return [event for event in relevant if not isinstance(event, GroupGeneration) or event.key in used]
 
 
-def unaimed_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
+def unaimed_notes(execution: WireExecution, run_record: LiveClusterRecord) -> list[str]:
     """Return a note for each scenario that took the first request of any group, if several have committed."""
     events = execution.recorder.events[run_record.application_span]
     groups = list(dict.fromkeys(event.key for event in events if isinstance(event, AppCommit)))
@@ -132,7 +132,9 @@ class NotConnected(NamedTuple):
     quoted: Sequence[str] = ()
 
 
-def why_not_connected(execution: WireExecution, run_record: RunRecord, was_started: bool) -> NotConnected | None:
+def why_not_connected(
+    execution: WireExecution, run_record: LiveClusterRecord, was_started: bool
+) -> NotConnected | None:
     """Return the reason if the application could not connect, or never did.
 
     was_started: by Fencepost.

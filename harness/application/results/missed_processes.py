@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.header import instance_name
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.processes.signalled import Miss, is_process_fault
 from fencepost.harness.wire.execution import WireExecution
@@ -52,14 +52,14 @@ class _Missed(NamedTuple):
     is_tolerated: bool
 
 
-def missed_processes(execution: WireExecution, run_record: RunRecord) -> list[str]:
+def missed_processes(execution: WireExecution, run_record: LiveClusterRecord) -> list[str]:
     """Return the reasons against VALID for the kills, stops and pauses that did not reach the application."""
     return _sentences(
         [missed_fault for missed_fault in _missed(execution, run_record) if not missed_fault.is_tolerated], run_record
     )
 
 
-def idle_scenarios(execution: WireExecution, run_record: RunRecord) -> set[str]:
+def idle_scenarios(execution: WireExecution, run_record: LiveClusterRecord) -> set[str]:
     """Return the scenarios that did not happen, because their instance had no running process."""
     missed = [
         missed_fault
@@ -69,7 +69,7 @@ def idle_scenarios(execution: WireExecution, run_record: RunRecord) -> set[str]:
     return {missed_fault.scenario for missed_fault in missed if missed_fault.scenario is not None}
 
 
-def process_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
+def process_notes(execution: WireExecution, run_record: LiveClusterRecord) -> list[str]:
     """Return notes about the faults that hit no process, and do not prevent VALID."""
     tolerated = [missed_fault for missed_fault in _missed(execution, run_record) if missed_fault.is_tolerated]
     if tolerated and run_record.processes.signalled is None:
@@ -77,7 +77,7 @@ def process_notes(execution: WireExecution, run_record: RunRecord) -> list[str]:
     return ["a generated fault for an instance found no running client"] if tolerated else []
 
 
-def _missed(execution: WireExecution, run_record: RunRecord) -> list[_Missed]:
+def _missed(execution: WireExecution, run_record: LiveClusterRecord) -> list[_Missed]:
     events, faults = execution.recorder.events, execution.spec.schedule
     instances = {host.node_id: number for number, host in enumerate(execution.hosts)}
     scenarios = {index: name for name, indexes in run_record.faults.scenarios for index in indexes}
@@ -103,7 +103,7 @@ def _missed(execution: WireExecution, run_record: RunRecord) -> list[_Missed]:
     return [missed_fault._replace(is_tolerated=is_tolerated(missed_fault)) for missed_fault in missed_faults]
 
 
-def _miss_of(event: Injected, instance: int, run_record: RunRecord) -> Miss | None:
+def _miss_of(event: Injected, instance: int, run_record: LiveClusterRecord) -> Miss | None:
     """Return why a kill, stop or pause has missed an instance, or None if it has hit.
 
     An instance may run several commands. The fault must hit a client in one of them, and no client may go on.
@@ -144,7 +144,7 @@ def _client_of(request: AppProduce | AppCommit) -> str | int | None:
     return None
 
 
-def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: RunRecord) -> bool:
+def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: LiveClusterRecord) -> bool:
     """Whether a fault that found no process needs no report.
 
     There are two such cases. A scenario may kill an instance before its start on purpose, to make it join late. And a
@@ -157,7 +157,7 @@ def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: Run
     return has_trait(event.f, Trait.KILLS_PROCESS)
 
 
-def _sentences(missed: Sequence[_Missed], run_record: RunRecord) -> list[str]:
+def _sentences(missed: Sequence[_Missed], run_record: LiveClusterRecord) -> list[str]:
     sentences = []
     for miss in Miss:
         if same := [missed_fault for missed_fault in missed if missed_fault.miss is miss]:

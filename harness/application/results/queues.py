@@ -1,14 +1,14 @@
 """Warns of producers that are never polled, so that their queues only grow. No run is long enough to fill one."""
 
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.probe.call_sites import QUEUE_GROWS, QUEUE_SERVED
 
 #: The programs' clock is known only roughly, and a flush may follow SIGTERM at once.
 _BEFORE_STOP_US = 50_000
 
 
-def growing_queue_notes(run_record: RunRecord) -> list[str]:
+def growing_queue_notes(run_record: LiveClusterRecord) -> list[str]:
     """Return a note for each producer that a service had never polled when it was stopped."""
     if not run_record.processes.was_stopped:
         return []

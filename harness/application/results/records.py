@@ -14,8 +14,8 @@ from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.pipelines.baseline import by_key
 from fencepost.checkers.kafka.application.pipelines.sides import IDS
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
-from fencepost.harness.application.deployment.run_plan import Outputs
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.cluster_plan import Outputs
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.wire.contents import UNREADABLE, ContentSpec
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.payloads.ids import WHOLE_KEY
@@ -27,7 +27,7 @@ NO_KEY = "(no key)"
 _MAX_CHARACTERS = 60
 
 
-def outputs_of(execution: WireExecution, run_record: RunRecord) -> Outputs:
+def outputs_of(execution: WireExecution, run_record: LiveClusterRecord) -> Outputs:
     """Return the committed records of the pipelines' outputs, from the logs of a finished run."""
     outputs: Outputs = {topic: [] for pipeline in run_record.expected.pipelines for topic in pipeline.outputs}
     logs = {event.key or "": event.value for event in execution.recorder.events if event.f == "app-log"}
@@ -44,7 +44,7 @@ def outputs_of(execution: WireExecution, run_record: RunRecord) -> Outputs:
     return outputs
 
 
-def disagreement(run_record: RunRecord, outputs: Outputs, other: Outputs) -> str | None:
+def disagreement(run_record: LiveClusterRecord, outputs: Outputs, other: Outputs) -> str | None:
     """Return why the outputs of two runs without faults cannot serve as a baseline, or None if they agree."""
     for topic, records in outputs.items():
         others = other.get(topic, [])
@@ -65,7 +65,7 @@ def disagreement(run_record: RunRecord, outputs: Outputs, other: Outputs) -> str
     return None
 
 
-def keys_of(execution: WireExecution, run_record: RunRecord, records: Sequence[str]) -> list[str]:
+def keys_of(execution: WireExecution, run_record: LiveClusterRecord, records: Sequence[str]) -> list[str]:
     """Return a key for each of `Violation.records` that has one. An id that is not the key follows in parentheses.
 
     A record is named either `BATCH#POSITION`, or by the hash of its key or id. A hash is looked up by hashing all known
@@ -98,7 +98,7 @@ def _topic_of_batch(execution: WireExecution, batch: str) -> str:
     return next((topic_of(send.key) for send in sends), "")
 
 
-def _candidates(execution: WireExecution, run_record: RunRecord) -> Iterator[bytes | None]:
+def _candidates(execution: WireExecution, run_record: LiveClusterRecord) -> Iterator[bytes | None]:
     ids = chain(
         run_record.checks.input_ids or (),
         run_record.checks.output_ids or (),

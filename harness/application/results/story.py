@@ -7,7 +7,7 @@ from operator import attrgetter
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.story import Act, StoryStep
 from fencepost.checkers.kafka.application.header import instance_name
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.call_sites import CallSite
 from fencepost.harness.application.processes.probe.call_sites import SEEK, THREAD_END
 from fencepost.harness.results.violations.explanation import StoryLine
@@ -24,7 +24,7 @@ _MOST_SEEKS = 2
 _THREAD_END_US = 50_000
 
 
-def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[StoryLine]:
+def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record: LiveClusterRecord) -> list[StoryLine]:
     """Return what happened to a record, with the application's source lines and the steps that no request shows."""
     lines: list[StoryLine] = []
     for step in story:
@@ -64,7 +64,7 @@ def story_lines(story: Sequence[StoryStep], events: Sequence[Event], run_record:
     return lines
 
 
-def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[CallSite]:
+def _unseen_steps(story: Sequence[StoryStep], events: Sequence[Event], run_record: LiveClusterRecord) -> list[CallSite]:
     """Return the seeks and the end of a polling thread while a record was processed. No request shows them."""
     if not story:
         return []
@@ -94,7 +94,7 @@ def _places(step: StoryStep, first_us: int, last_us: int, sites: Sequence[CallSi
     return list(dict.fromkeys(site.place for site in chosen if site.place))[:_MOST_PLACES]
 
 
-def nearest_error(story: Sequence[StoryStep], events: Sequence[Event], run_record: RunRecord) -> list[str]:
+def nearest_error(story: Sequence[StoryStep], events: Sequence[Event], run_record: LiveClusterRecord) -> list[str]:
     """Return the error that the application logged nearest to a record's first failed step, or to the fault."""
     if not story:
         return []

@@ -21,9 +21,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.suite.conclusion import OWN_CHECKERS
+from fencepost.harness.application.deployment.cluster_plan import Outputs
 from fencepost.harness.application.deployment.headers import final_header
-from fencepost.harness.application.deployment.run_plan import Outputs
-from fencepost.harness.application.deployment.run_records import ClockRecord, RunRecord
+from fencepost.harness.application.deployment.run_records import ClockRecord, LiveClusterRecord
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.idle_services import idle_service_gaps, idle_service_notes
@@ -46,7 +46,7 @@ from fencepost.harness.results.violations.reported import (
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.as_released import model_of
+from fencepost.harness.simulation.spec.as_released import model_of
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
@@ -66,7 +66,7 @@ class ApplicationResult:
     report: dict[str, Any]
     _run: RunResult
     _execution: WireExecution
-    _record: RunRecord
+    _record: LiveClusterRecord
     _lag: Lag
 
     @property
@@ -90,7 +90,7 @@ class ApplicationResult:
         return self._run
 
     @property
-    def record(self) -> RunRecord:
+    def record(self) -> LiveClusterRecord:
         """What the harness knows about the run, beside its history."""
         return self._record
 
@@ -222,7 +222,7 @@ def _fetched(events: Sequence[Event]) -> int:
 
 
 def check_application(
-    execution: WireExecution, run_record: RunRecord, lag: Lag, watch: ProgressListener = NO_PROGRESS
+    execution: WireExecution, run_record: LiveClusterRecord, lag: Lag, watch: ProgressListener = NO_PROGRESS
 ) -> ApplicationResult:
     """Run the checkers over the finished run of an application, and return its result.
 
@@ -290,7 +290,9 @@ def _clock_data(clock: ClockRecord) -> dict[str, Any]:
     }
 
 
-def _notes(execution: WireExecution, run_record: RunRecord, run: RunResult, checker_result: Result) -> list[str]:
+def _notes(
+    execution: WireExecution, run_record: LiveClusterRecord, run: RunResult, checker_result: Result
+) -> list[str]:
     """Return what qualifies the verdict. `checker_result` is the result of the application's checker."""
     notes = list(execution.gateway.refusals())
     if run.verdict != "valid":

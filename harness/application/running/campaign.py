@@ -19,7 +19,7 @@ from fencepost.harness.application.results.summary import TOTALS, details
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.fingerprint import Fingerprint
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import (
     NOT_TRIGGERED,
     Reference,
@@ -59,7 +59,7 @@ class ApplicationSubject(SystemUnderTest):
     reference: what the run without faults has shown.
     """
 
-    plan: Plan
+    plan: ApplicationPlan
     reference: Reference
     schedules: Sequence[Schedule] = ()
 
@@ -93,7 +93,7 @@ class ApplicationSubject(SystemUnderTest):
         needs = [f"{kind} needs {_NEEDS[kind]}" for kind in kinds if kind in _NEEDS]
         return "; ".join([*needs, "give more --runs, or fewer kinds in --faults (--verbose lists the skipped faults)"])
 
-    def run_of(self, seed: int) -> Run:
+    def run_of(self, seed: int) -> RunCase:
         """Return the run of a seed, with one of the given schedules or with generated faults."""
         plan, profile = self.plan, self.reference.profile
         if self.schedules:
@@ -132,18 +132,18 @@ class ApplicationSubject(SystemUnderTest):
         is_early = self.plan.minds_load and position < config.jobs
         return position * min(_START_GAP_S, _ALL_STARTS_S / config.jobs) if is_early else 0
 
-    def repetition_of(self, outcome: SeedOutcome) -> Run:
+    def repetition_of(self, outcome: SeedOutcome) -> RunCase:
         """Return the run that gave an outcome, with its stored faults. Generating them again might give others."""
         return with_faults_of(outcome, self.run_of(outcome.seed))
 
 
-def with_faults_of(outcome: SeedOutcome, run: Run) -> Run:
+def with_faults_of(outcome: SeedOutcome, run: RunCase) -> RunCase:
     """Return the run with the faults that gave an outcome."""
     return run._replace(faults=faults_from_json(json.loads(outcome.faults or "[]")))
 
 
 def run_in_worker(
-    plan: Plan, run: Run, store_policy: StorePolicy, *, delay_s: float = 0, may_miss: bool = False
+    plan: ApplicationPlan, run: RunCase, store_policy: StorePolicy, *, delay_s: float = 0, may_miss: bool = False
 ) -> SeedOutcome:
     """Perform, check and store a run. Raises InputError.
 
@@ -166,7 +166,9 @@ def run_in_worker(
     return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)
 
 
-def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) -> tuple[list[Schedule], list[str]]:
+def applicable(
+    plan: ApplicationPlan, reference: Reference, schedules: Sequence[Schedule]
+) -> tuple[list[Schedule], list[str]]:
     """Return the schedules that can happen to the application, and a note for each of `all` that cannot.
 
     Raises InputError if one that the user has named cannot.
@@ -194,7 +196,7 @@ def applicable(plan: Plan, reference: Reference, schedules: Sequence[Schedule]) 
     return kept, notes
 
 
-def outcome_of(run: Run, result: ApplicationResult) -> SeedOutcome:
+def outcome_of(run: RunCase, result: ApplicationResult) -> SeedOutcome:
     """Return what a worker reports of a run."""
     data, about = result.report, result.report["application"]
     kept = (

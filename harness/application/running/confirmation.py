@@ -14,7 +14,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import ClockRecord, Confirmation, Durations
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -27,7 +27,12 @@ _SILENT_US = 120_000_000
 
 
 def confirmed(
-    plan: Plan, run: Run, skipped: ApplicationResult, trouble: str, causes_file: str, watch: ProgressListener
+    plan: ApplicationPlan,
+    run: RunCase,
+    skipped: ApplicationResult,
+    trouble: str,
+    causes_file: str,
+    watch: ProgressListener,
 ) -> ApplicationResult:
     """Return the result of a run with skipped waits, or of its repeat in real time if its failure is in doubt.
 
@@ -59,7 +64,7 @@ def confirmed(
 
 
 def _repeat(
-    plan: Plan, run: Run, skipped: ApplicationResult, watch: ProgressListener
+    plan: ApplicationPlan, run: RunCase, skipped: ApplicationResult, watch: ProgressListener
 ) -> tuple[ApplicationResult, Confirmation]:
     failed = f"{joined(_rules(skipped))} failed with skipped waits"
     if skipped.is_interrupted:
@@ -84,11 +89,11 @@ def _repeat(
     return real.with_gap(Gap(GapKind.NOT_CHECKED, why)), Confirmation.UNDECIDED
 
 
-def _begins_afresh(plan: Plan, run: Run, watch: ProgressListener) -> bool:
+def _begins_afresh(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> bool:
     """Whether a run starts without state from the previous one. In doubt, a further run without faults must pass."""
     if _resets_state(plan.deployment):
         return True
-    plain = Run(run.name, run.seed, baseline=run.baseline, effects=run.effects, is_quiet=True)
+    plain = RunCase(run.name, run.seed, baseline=run.baseline, effects=run.effects, is_quiet=True)
     return bool(run.faults or run.script) and plan.run(plain, watch).verdict == "valid"
 
 
@@ -105,7 +110,9 @@ def _resets_state(deployment: Deployment) -> bool:
     return has_new_servers or deployment.setup is not None or expected.output_ids is not None
 
 
-def _undecided(plan: Plan, run: Run, why: str, watch: ProgressListener) -> tuple[ApplicationResult, Confirmation]:
+def _undecided(
+    plan: ApplicationPlan, run: RunCase, why: str, watch: ProgressListener
+) -> tuple[ApplicationResult, Confirmation]:
     """Return an empty run that is UNKNOWN for this reason, when neither a failure nor its repeat can be trusted."""
     plan = replace(plan, deployment=replace(plan.deployment, dependencies=()))
     with plan.new_cluster(run._replace(baseline=None), watch) as cluster:

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.cluster.scripted_services import stretch_of
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Run, run_directory
+from fencepost.harness.application.running.plan import RunCase, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
 #: The input after the recovery timeout.
@@ -21,14 +21,16 @@ _LAST_US = 10_000_000
 _MOST_RECORDS = 300
 
 
-def with_control(perform: Callable[[Run], ApplicationResult], run: Run, watch: ProgressListener) -> ApplicationResult:
+def with_control(
+    perform: Callable[[RunCase], ApplicationResult], run: RunCase, watch: ProgressListener
+) -> ApplicationResult:
     """Perform a run. If its input after the faults goes elsewhere than before, make further runs to find out why."""
 
-    def again(other: Run) -> ApplicationResult:
+    def again(other: RunCase) -> ApplicationResult:
         with run_directory() as directory:
             return perform(other._replace(directory=Path(directory), is_quiet=True))
 
-    def compared(performed: Run, result: ApplicationResult) -> ApplicationResult:
+    def compared(performed: RunCase, result: ApplicationResult) -> ApplicationResult:
         if not _asks_for(GapKind.NEEDS_CONTROL, result):
             return result
         watch.begin("repeating the input without faults")
@@ -52,7 +54,7 @@ def _asks_for(kind: GapKind, result: ApplicationResult) -> bool:
     return is_sound and any(gap.kind is kind for gap in result.run.gaps)
 
 
-def _prolongation(run: Run) -> list[ScriptStep]:
+def _prolongation(run: RunCase) -> list[ScriptStep]:
     return [step for step in (run.script or Script()).steps if step.action is Action.PROLONG]
 
 
@@ -60,17 +62,17 @@ def _at_own_rate(amount_us: int) -> list[ScriptStep]:
     return [ScriptStep(Action.PROLONG, amount_us, period_us=amount_us)] if amount_us > 0 else []
 
 
-def _script(run: Run, run_record: RunRecord, steps: Sequence[ScriptStep]) -> Script:
+def _script(run: RunCase, run_record: LiveClusterRecord, steps: Sequence[ScriptStep]) -> Script:
     return Script(steps, run.service or run_record.deployment.services[0].name)
 
 
-def _without_faults(run: Run, run_record: RunRecord) -> Run:
+def _without_faults(run: RunCase, run_record: LiveClusterRecord) -> RunCase:
     later = _prolongation(run)
     steps = [*_at_own_rate(run_record.fed.written_us - sum(step.amount_us for step in later)), *later]
     return run._replace(faults=(), script=_script(run, run_record, steps))
 
 
-def _prolonged(run: Run, run_record: RunRecord) -> Run:
+def _prolonged(run: RunCase, run_record: LiveClusterRecord) -> RunCase:
     script = run.script or _script(run, run_record, _at_own_rate(run_record.fed.written_us))
     # Without a script, the faults may have outlasted the input.
     wait_us = run_record.services.recovery_timeout_us + (

@@ -15,7 +15,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.application.processes.probe.sitecustomize import READ_FILES
 from fencepost.harness.application.processes.stack_dumps import listing_files
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.results.runs.program_files import MOST_FILES, ProgramFiles
 from fencepost.harness.runtime.shell import ShellCommand
 
@@ -53,7 +53,7 @@ class Fingerprint:
     unknown: why an edit of the program may not change it, or None.
     """
 
-    def __init__(self, plan: Plan, reads: Reads) -> None:
+    def __init__(self, plan: ApplicationPlan, reads: Reads) -> None:
         deployment = plan.deployment
         self.files = files = ProgramFiles(reads.began_ns, [deployment.store])
         for path in reads.paths:

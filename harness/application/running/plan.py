@@ -1,17 +1,17 @@
-"""The inputs for testing a user's Kafka application: a `Plan` for all its runs, and a `Run` for each.
+"""The inputs for testing a user's Kafka application: an `ApplicationPlan` for all its runs, and a `RunCase` for each.
 
 `fencepost exec` starts the same application many times, each time against a new cluster and with other faults:
 
-    result = plan.run(Run("lost-ack", seed=7, faults=["lost-ack"]), NO_PROGRESS)
+    result = plan.run(RunCase("lost-ack", seed=7, faults=["lost-ack"]), NO_PROGRESS)
     plan.store(result, "lost-ack")
 
-`Plan.run` makes a temporary directory and calls the plan's `perform`. That function gets a cluster from
-`Plan.new_cluster`, starts the application's programs (its services), injects the faults and checks the history. Plans
-and runs are sent to worker processes, so they hold no open resources.
+`ApplicationPlan.run` makes a temporary directory and calls the plan's `perform`. That function gets a cluster from
+`ApplicationPlan.new_cluster`, starts the application's programs (its services), injects the faults and checks the
+history. Plans and runs are sent to worker processes, so they hold no open resources.
 
 Some methods here only return a default, because they are hooks for subclasses. Those of `Time` run the application on
-another clock or cluster. Those of `Plan` help to shrink a failing run, which means to find a smaller run with the same
-failure.
+another clock or cluster. Those of `ApplicationPlan` help to shrink a failing run, which means to find a smaller run
+with the same failure.
 """
 
 import contextlib
@@ -29,8 +29,8 @@ from typing import ClassVar, NamedTuple
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.cluster.probed_services import Probe
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan, Outputs
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_plan import Outputs, RunPlan
 from fencepost.harness.application.deployment.scenarios import Occurrence, PlannedFault
 from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
@@ -51,7 +51,7 @@ _OWN_WORK_S = 300
 _ENDING_S = 25
 
 
-class Run(NamedTuple):
+class RunCase(NamedTuple):
     """The seed, the faults and the other settings that differ between the runs of one application.
 
     name: that of its fault schedule, such as "lost-ack".
@@ -101,7 +101,7 @@ def run_directory() -> contextlib.AbstractContextManager[str]:
 
 
 #: Performs one run and checks it. It does not store it. It must be a module-level function.
-Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
+Perform = Callable[["ApplicationPlan", RunCase, ProgressListener], ApplicationResult]
 
 
 @dataclass
@@ -115,11 +115,13 @@ class Time:
     #: Whether the clock jumps ahead while all programs are waiting.
     skips_waits: ClassVar[bool] = False
 
-    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run. Raises InputError."""
         return DeployedCluster(run_plan)
 
-    def repeat(self, plan: "Plan", run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
+    def repeat(
+        self, plan: "ApplicationPlan", run: RunCase, run_directory: str | None
+    ) -> tuple[ApplicationResult, str | None]:
         """Perform the run that is stored in `run_directory` again.
 
         Return the new result, and where it first differs from the stored one. That is always None here: runs on the
@@ -128,7 +130,7 @@ class Time:
         return plan.run(run, NO_PROGRESS), None
 
     def confirmed(
-        self, plan: "Plan", run: Run, result: ApplicationResult, trouble: str, watch: ProgressListener
+        self, plan: "ApplicationPlan", run: RunCase, result: ApplicationResult, trouble: str, watch: ProgressListener
     ) -> ApplicationResult:
         """Return the final result of a run. A subclass whose clock can cause failures repeats those in real time."""
         return result
@@ -150,7 +152,7 @@ class Time:
 
 
 @dataclass(frozen=True)
-class Plan:
+class ApplicationPlan:
     """What all runs of an application share.
 
     deployment: what the user has configured: the services' commands, the cluster, the input, the checks (`expected`)
@@ -159,7 +161,7 @@ class Plan:
     is_aimed: a scenario is run once for each service and consumer group. Otherwise it hits whichever acts first.
     draw_from: the kinds from which random faults are generated, as `--faults` names them.
     name: the prefix of its stored runs.
-    is_exact: runs are deterministic, as in virtual time, so the same `Run` always gives the same history.
+    is_exact: runs are deterministic, as in virtual time, so the same `RunCase` always gives the same history.
     hits_instances: random faults may kill, stop and pause the application, and not only the brokers.
     longest_timeout_us: random faults outlast the clients' timeouts up to this one.
     reduced_rules: one failure is repeated and shrunk for each violated rule, up to so many rules; None for all.
@@ -205,14 +207,14 @@ class Plan:
         input_us = deployment.duration_us or least_us(deployment.feeds)
         return (phases_us + grace_us + input_us) / 1_000_000 + _OWN_WORK_S
 
-    def new_cluster(self, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run: RunCase, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run, not yet started. In a worker, its deadline begins. Raises InputError."""
         # A script may let failed services restart, and extend the timeout.
         deployment = self.deployment if run.script is None else run.script.applied_to(self.deployment)
         limit_s = self.longest_s + (deployment.timeout_us - self.deployment.timeout_us) / 1_000_000
         limit_s = min(limit_s, max(0, self.cut_off_s - monotonic()) + _ENDING_S)
         set_deadline(limit_s)
-        run_plan = RunPlan(
+        run_plan = LiveClusterPlan(
             deployment=deployment.with_instances(run.instances, run.service),
             seed=run.seed,
             baseline=run.baseline,
@@ -230,7 +232,7 @@ class Plan:
             set_deadline(limit_s, lambda: [line for supervisor in cluster.supervisors for line in supervisor.output])
         return cluster
 
-    def run(self, run: Run, watch: ProgressListener, trouble: str = "") -> ApplicationResult:
+    def run(self, run: RunCase, watch: ProgressListener, trouble: str = "") -> ApplicationResult:
         """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError.
 
         trouble: the kind of the run's fault. With `--skip-waits`, a failure may have to be confirmed in real time. That
@@ -247,10 +249,10 @@ class Plan:
         """Return what shrinking must preserve of a violation in a deterministic run. By default, only its rule."""
         return (violation.rule,)
 
-    def parts(self, run: Run, rule: str) -> dict[str, list[int]]:
+    def parts(self, run: RunCase, rule: str) -> dict[str, list[int]]:
         """Return the subsets of instances with which shrinking should try to violate `rule`. By default, none.
 
-        Each is a name and a value for `Run.only`. The smallest comes first.
+        Each is a name and a value for `RunCase.only`. The smallest comes first.
         """
         return {}
 

@@ -1,9 +1,9 @@
 """Performs one run of an application, in real or in virtual time.
 
-The `Plan` has what all runs share, and makes the cluster for its kind of time. The `Run` has what is special to this
-one, such as its seed and its faults. The steps are: run the user's setup, prepare the input, schedule the faults, run
-the services until they are done, stop them, and check the history. A step that fails is noted in the cluster's
-`diagnostics`, and the verdict then reports it.
+The `ApplicationPlan` has what all runs share, and makes the cluster for its kind of time. The `RunCase` has what is
+special to this one, such as its seed and its faults. The steps are: run the user's setup, prepare the input, schedule
+the faults, run the services until they are done, stop them, and check the history. A step that fails is noted in the
+cluster's `diagnostics`, and the verdict then reports it.
 """
 
 from collections.abc import Sequence
@@ -18,18 +18,18 @@ from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.control import with_control
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.histories.text import flags
 from fencepost.histories.text.durations import duration
 
 
-def perform(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
+def perform(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> ApplicationResult:
     """Run the application, and check it. That may take further runs to compare with. Raises InputError."""
     return with_control(lambda next_run: _perform_once(plan, next_run, watch), run, watch)
 
 
-def _perform_once(plan: Plan, run: Run, watch: ProgressListener) -> ApplicationResult:
+def _perform_once(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> ApplicationResult:
     with plan.new_cluster(run, watch) as cluster:
         watch.begin("starting")
         try:
@@ -75,7 +75,7 @@ def run_setup(cluster: LiveCluster, output: int | None, watch: ProgressListener)
         cluster.diagnostics.add_output(supervisor.output)
 
 
-def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: ProgressListener) -> None:
+def _run_application(plan: ApplicationPlan, run: RunCase, cluster: LiveCluster, watch: ProgressListener) -> None:
     def supervise(command: Command, instances: Sequence[int]) -> Supervisor:
         shown = command._replace(output=None if run.is_quiet else plan.output, guard=watch.paused)
         return cluster.supervise(shown, instances)
@@ -86,7 +86,7 @@ def _run_application(plan: Plan, run: Run, cluster: LiveCluster, watch: Progress
             services.wait_for_end()
 
 
-def _services_of(run: Run, cluster: LiveCluster, watch: ProgressListener) -> RunningServices:
+def _services_of(run: RunCase, cluster: LiveCluster, watch: ProgressListener) -> RunningServices:
     context = cluster.application.context()
     tracer = None
     has_bad_record = bool(run.script and run.script.unusual and run.script.unusual.damage)

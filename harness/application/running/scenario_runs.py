@@ -22,7 +22,7 @@ from fencepost.harness.application.results.profile import profile_of
 from fencepost.harness.application.results.verdict import ApplicationResult, data_without_records
 from fencepost.harness.application.running.aims import Aimed
 from fencepost.harness.application.running.campaign import ApplicationSubject, outcome_of, with_faults_of
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import (
     NOT_TRIGGERED,
     Watched,
@@ -65,7 +65,7 @@ def _profile_in(result: SeedOutcome | None) -> RunProfile:
     return RunProfile() if result is None else RunProfile(*result.extra.get("seen", ()))
 
 
-def reported(run: Run, result: ApplicationResult, seconds: float) -> SeedOutcome:
+def reported(run: RunCase, result: ApplicationResult, seconds: float) -> SeedOutcome:
     """Return the outcome of a run with its whole result, so that it can be printed in full."""
     outcome, profile = outcome_of(run, result), profile_of(result)
     run_profile = RunProfile(
@@ -99,7 +99,7 @@ class ScheduleOutcome:
 
     name: str
     result: SeedOutcome | None
-    run: Run | None = None
+    run: RunCase | None = None
     not_applicable: str | None = None
     stopped: str | None = None
     is_missed: bool = False
@@ -153,7 +153,7 @@ def combine(outcomes: Sequence[ScheduleOutcome]) -> Conclusion:
     return series.conclude([whole])
 
 
-def require_applicable(plan: Plan, schedules: Sequence[Schedule]) -> None:
+def require_applicable(plan: ApplicationPlan, schedules: Sequence[Schedule]) -> None:
     """Raise InputError if the user has named a scenario that cannot happen, whatever the application does."""
     for name in [schedule.name for schedule in schedules if schedule.name in SCENARIOS and not schedule.is_optional]:
         if (why := why_not_applicable(name, plan, _ALL_APIS)) is not None:
@@ -217,7 +217,7 @@ class ScenarioSubject(ApplicationSubject):
             run, delay_s = self._run_of(schedule), self.delay_s(campaign.config, position)
             yield Case(name, partial(_perform, self.plan, run, schedule.title, progress, delay_s=delay_s))
 
-    def _run_of(self, schedule: Schedule) -> Run:
+    def _run_of(self, schedule: Schedule) -> RunCase:
         run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
         return run._replace(is_quiet=self.showing is None)
 
@@ -302,8 +302,8 @@ class ScenarioSubject(ApplicationSubject):
 
 
 def _perform(
-    plan: Plan,
-    run: Run,
+    plan: ApplicationPlan,
+    run: RunCase,
     title: str,
     progress: AbstractContextManager[ProgressListener],
     _: StorePolicy,

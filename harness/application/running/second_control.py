@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.application.cluster.probed_services import probes_for
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.items import text_of, tokens_in
@@ -23,14 +23,16 @@ from fencepost.harness.application.effects.rejections import Probed, unproven, w
 from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
 from fencepost.harness.application.processes.probe.call_sites import PARSE
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run, Time, run_directory
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time, run_directory
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
 #: Requests come only so many times faster than usual, because a small server would refuse them all at once.
 _REQUEST_SPEED = 4
 
 
-def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: ProgressListener) -> ExpectedEffects:
+def expected_effects(
+    plan: ApplicationPlan, run: RunCase, result: ApplicationResult, watch: ProgressListener
+) -> ExpectedEffects:
     """Learn which topics, tables and files the input must reach. `run` is the first without faults.
 
     Raises InputError.
@@ -66,7 +68,7 @@ def expected_effects(plan: Plan, run: Run, result: ApplicationResult, watch: Pro
 
 
 def _with_one_instance(
-    plan: Plan, run: Run, first: Control, expected: ExpectedEffects, watch: ProgressListener
+    plan: ApplicationPlan, run: RunCase, first: Control, expected: ExpectedEffects, watch: ProgressListener
 ) -> ExpectedEffects:
     """Learn the numbers of effects per input again, if several instances may have raised them."""
     deployment, demands = plan.deployment, plan.deployment.expected.effects
@@ -82,7 +84,7 @@ def _with_one_instance(
 
 
 def _with_probes(
-    plan: Plan, run: Run, first: RunRecord, expected: ExpectedEffects, watch: ProgressListener
+    plan: ApplicationPlan, run: RunCase, first: LiveClusterRecord, expected: ExpectedEffects, watch: ProgressListener
 ) -> ExpectedEffects:
     """Make a run with malformed records, to see whether an output only holds rejected input.
 
@@ -122,7 +124,7 @@ def _with_probes(
     return with_rejections(expected, consumers, control, probed, demands)
 
 
-def _half_us(run_record: RunRecord) -> int:
+def _half_us(run_record: LiveClusterRecord) -> int:
     """Return the time in which the feeds write half of the input of this run.
 
     A feed that does not repeat may have ended long before the run's input.
@@ -131,13 +133,13 @@ def _half_us(run_record: RunRecord) -> int:
     return round(max(feed.due(written_us) / feed.per_second for feed in run_record.setup.feeds) * 1_000_000 / 2)
 
 
-def _unfinished(run_record: RunRecord, which: str, otherwise: str = "declare a pipeline") -> str:
+def _unfinished(run_record: LiveClusterRecord, which: str, otherwise: str = "declare a pipeline") -> str:
     why = next((gap.message for gap in run_record.gaps), "it stalled")
     return f"{which}, did not finish: {why}; correct that, or {otherwise}"
 
 
 def _perform(
-    plan: Plan, run: Run, first: Control, staged: Sequence[ServiceInput], watch: ProgressListener
+    plan: ApplicationPlan, run: RunCase, first: Control, staged: Sequence[ServiceInput], watch: ProgressListener
 ) -> ApplicationResult:
     """Repeat the input quickly and without faults. The verdict does not count, so no failure is confirmed."""
     period_us = max(1, first.input_us // _REQUEST_SPEED) if plan.deployment.endpoints else 1

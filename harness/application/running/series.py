@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.deployment.run_plan import Outputs
+from fencepost.harness.application.deployment.cluster_plan import Outputs
 from fencepost.harness.application.deployment.scenarios import (
     SCENARIOS,
     Occurrence,
@@ -27,7 +27,7 @@ from fencepost.harness.application.results.profile import Profile, profile_of
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.aims import Aimed, aimed
 from fencepost.harness.application.running.fingerprint import Reads, noting_reads
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.second_control import expected_effects
 from fencepost.harness.runtime.progress_listener import ProgressListener
 
@@ -60,11 +60,11 @@ class Reference:
         """Whether something shows what has become of an input, although no pipeline is declared."""
         return self.effects is not None and bool(self.effects.effects or self.effects.states)
 
-    def aimed(self, plan: Plan, schedule: Schedule) -> list[Aimed]:
+    def aimed(self, plan: ApplicationPlan, schedule: Schedule) -> list[Aimed]:
         """Return the schedule once for each service and group. Raises InputError."""
         return aimed(schedule, plan.deployment, self.profile) if plan.is_aimed else [Aimed(schedule)]
 
-    def run_of(self, plan: Plan, schedule: Schedule, seed: int, turn: int) -> Run:
+    def run_of(self, plan: ApplicationPlan, schedule: Schedule, seed: int, turn: int) -> RunCase:
         """Return the run of a schedule.
 
         turn: chooses the occurrence that a scenario hits; 1 is the first.
@@ -84,10 +84,10 @@ class Reference:
             faults = [Occurrence(schedule.name, number, max(profile.timeouts_us, default=None), aim)]
         return self.run(schedule.name, seed, faults)._replace(instances=schedule.instances)
 
-    def run(self, name: str, seed: int, faults: Sequence[PlannedFault]) -> Run:
+    def run(self, name: str, seed: int, faults: Sequence[PlannedFault]) -> RunCase:
         """Return a run with these faults, which expects what the runs without faults have shown."""
         profile = self.profile or Profile({})
-        return Run(
+        return RunCase(
             name,
             seed,
             faults,
@@ -98,7 +98,7 @@ class Reference:
         )
 
 
-def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
+def run_aimed(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> tuple[RunCase, ApplicationResult]:
     """Perform a run. If the request that was to trigger its scenario never came, retry with earlier ones."""
     result = plan.run(run, watch)
     for occurrence in [fault for fault in run.faults if isinstance(fault, Occurrence)]:
@@ -119,7 +119,9 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
     return run, result
 
 
-def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
+def why_not_applicable(
+    name: str, plan: ApplicationPlan, used_apis: Set[str], has_spare_broker: bool = True
+) -> str | None:
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
     # The cluster may not support a kind of fault. A dummy layout of one broker and one instance shows the kinds.
@@ -137,14 +139,14 @@ def why_not_applicable(name: str, plan: Plan, used_apis: Set[str], has_spare_bro
 class Watched(NamedTuple):
     """The last run of an application without faults, and what all such runs have shown."""
 
-    run: Run
+    run: RunCase
     result: ApplicationResult
     reference: Reference
     seconds: float
 
 
 def run_without_faults(
-    plan: Plan,
+    plan: ApplicationPlan,
     seed: int,
     showing: Callable[[str], AbstractContextManager[ProgressListener]],
     is_quiet: bool = True,
@@ -162,7 +164,7 @@ def run_without_faults(
     with noting_reads() as reads:
         for number, name in enumerate([BASELINE] * 2 if plan.needs_baseline else [NO_FAULTS], 1):
             title = f"run {number} of 2 without faults" if plan.needs_baseline else "a first run without faults"
-            run, began_s = Run(name, seed, is_quiet=is_quiet, script=script, effects=effects), time.monotonic()
+            run, began_s = RunCase(name, seed, is_quiet=is_quiet, script=script, effects=effects), time.monotonic()
             with showing(title) as watch:
                 result = plan.run(run, watch)
                 is_sound = result.verdict != "invalid" and not (result.record.failures or result.is_interrupted)

@@ -9,7 +9,7 @@ from itertools import islice
 from pathlib import Path
 
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.footprint import Footprint, files_written_by
 from fencepost.harness.application.processes.socket_holders import PROC
 from fencepost.harness.application.running.fingerprint import command_texts, why_elsewhere
@@ -25,7 +25,7 @@ _CLIENT = re.compile(r"\b(?:psql|mysql|mariadb|mongosh|redis-cli|valkey-cli|cqls
 _PATH = re.compile(r"(?<![\w}])(?:~|\.\.)?/[\w./-]+")
 
 
-def why_shared(run_record: RunRecord, footprint: Footprint) -> str | None:
+def why_shared(run_record: LiveClusterRecord, footprint: Footprint) -> str | None:
     """Return the port, file or server that parallel runs would share, with the remedy; or None."""
     deployment = run_record.deployment
     if why := why_elsewhere(deployment) or _shared_server(run_record, footprint):
@@ -37,7 +37,7 @@ def why_shared(run_record: RunRecord, footprint: Footprint) -> str | None:
     return None
 
 
-def _shared_server(run_record: RunRecord, footprint: Footprint) -> str | None:
+def _shared_server(run_record: LiveClusterRecord, footprint: Footprint) -> str | None:
     for dependency in run_record.deployment.dependencies:
         if dependency.command is None:
             return f"all runs use one {dependency.name}; give that dependency a `server` or a `command`"

@@ -1,8 +1,9 @@
 """`exec --skip-waits`: runs an application on a clock that jumps ahead whenever all its programs are waiting.
 
-A C library, preloaded into each program, gives it that clock. A `Plan` describes all runs of an application, and its
-`time` makes their clusters; here that is replaced by one whose clusters share the jumping clock. The clock cannot jump
-while a program waits for something real, such as a database. How long that took, and why, goes into the result.
+A C library, preloaded into each program, gives it that clock. An `ApplicationPlan` describes all runs of an
+application, and its `time` makes their clusters; here that is replaced by one whose clusters share the jumping clock.
+The clock cannot jump while a program waits for something real, such as a database. How long that took, and why, goes
+into the result.
 """
 
 import os
@@ -14,14 +15,14 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import ClockRecord, Durations, RunRecord
+from fencepost.harness.application.deployment.run_records import ClockRecord, Durations, LiveClusterRecord
 from fencepost.harness.application.processes.socket_holders import with_descendants
 from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.confirmation import confirmed
-from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.application.skipping.clock import SkippingClock
 from fencepost.harness.application.skipping.support import library, why_unsupported
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -38,7 +39,7 @@ _LEAST_JUMP_NS = 1_000_000_000
 class _SkippingCluster(DeployedCluster):
     """A cluster whose clock jumps over the application's waits. Its server closes that clock."""
 
-    def __init__(self, run_plan: RunPlan, clock: SkippingClock) -> None:
+    def __init__(self, run_plan: LiveClusterPlan, clock: SkippingClock) -> None:
         self._clock, self._began_ns = clock, clock.monotonic_ns()
         self._clock_record: ClockRecord | None = None
         super().__init__(run_plan)
@@ -54,7 +55,7 @@ class _SkippingCluster(DeployedCluster):
         super().stop(watch)
         self._clock_record = self._clock_record or self._read_clock()
 
-    def _completed(self, run_record: RunRecord) -> RunRecord:
+    def _completed(self, run_record: LiveClusterRecord) -> LiveClusterRecord:
         return replace(super()._completed(run_record), clock=self._clock_record or ClockRecord())
 
     def _read_clock(self) -> ClockRecord:
@@ -86,7 +87,7 @@ class SkippedWaits(Time):
     causes_file: str = field(repr=False)
     skips_waits = True
 
-    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> LiveCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> LiveCluster:
         clock = SkippingClock(self.library)
         try:
             return _SkippingCluster(run_plan, clock)
@@ -95,7 +96,7 @@ class SkippedWaits(Time):
             raise
 
     def confirmed(
-        self, plan: Plan, run: Run, result: ApplicationResult, trouble: str, watch: ProgressListener
+        self, plan: ApplicationPlan, run: RunCase, result: ApplicationResult, trouble: str, watch: ProgressListener
     ) -> ApplicationResult:
         return confirmed(plan, run, result, trouble, self.causes_file, watch)
 
@@ -107,7 +108,7 @@ def why_not_skipped(deployment: Deployment) -> str | None:
     return why_unsupported(library())
 
 
-def with_skipped_waits(plan: Plan) -> Plan:
+def with_skipped_waits(plan: ApplicationPlan) -> ApplicationPlan:
     """Return the plan with a clock that jumps. `why_not_skipped` must have found no reason."""
     path = library()
     assert path is not None

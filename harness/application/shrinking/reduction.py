@@ -19,7 +19,7 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject
 from fencepost.harness.application.running.generated_faults import without
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.shrinking.exact_shrinking import (
     Faults,
     as_errors,
@@ -52,8 +52,8 @@ class Attempt:
     symptom: what the violation must have, if anything.
     """
 
-    plan: Plan
-    run: Run
+    plan: ApplicationPlan
+    run: RunCase
     rule: str
     name: str | None = None
     repeats: str | None = None
@@ -63,7 +63,7 @@ class Attempt:
 class Smaller(NamedTuple):
     """A candidate of shrinking: a failing run with fewer faults or instances.
 
-    only: as in `Run`.
+    only: as in `RunCase`.
     part: the name of those instances, if they are fewer than before.
     """
 
@@ -80,7 +80,7 @@ class Tried:
     injected: the indexes of the faults that happened.
     difference: where an exact run first differs from the one that it repeats, or None.
     guesses: the smaller runs to try first, if it is exact.
-    errors: as `Plan.errors_in` returns them.
+    errors: as `ApplicationPlan.errors_in` returns them.
     """
 
     violation: ReportedViolation | None
@@ -128,7 +128,7 @@ def _guesses(attempt: Attempt, result: ApplicationResult, violation: ReportedVio
         yield Smaller(without(faults, near_faults), attempt.run.only)
 
 
-def _schedule_of(run: Run) -> Faults:
+def _schedule_of(run: RunCase) -> Faults:
     """Return the faults that shrinking may remove. Returns none if the run has a scenario, which is minimal already."""
     faults = [fault for fault in run.faults if isinstance(fault, Fault)]
     return faults if len(faults) == len(run.faults) else []

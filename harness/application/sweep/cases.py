@@ -11,7 +11,7 @@ from enum import Enum, IntEnum, StrEnum, auto
 from fnmatch import fnmatchcase
 from typing import NamedTuple, TypeVar
 
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 
 #: In a name, it comes before the case that makes the service send the request.
 UNDER = "@"
@@ -139,10 +139,10 @@ class SweepCase:
     column: str
     what: str
     area: Area
-    run: Run
+    run: RunCase
     likelihood: Likelihood = Likelihood.MEDIUM
     proofs: tuple[Proof, ...] = ()
-    fallback: Run | None = None
+    fallback: RunCase | None = None
     is_required: bool = False
     is_slow: bool = False
     can_provoke: bool = True

@@ -19,7 +19,7 @@ from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
-from fencepost.harness.application.running.plan import Plan, Run, run_directory
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
@@ -112,7 +112,7 @@ class Cell:
         return list(map(ServiceStep._make, self._extra.get("steps", ())))
 
 
-def run_case(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
+def run_case(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
     """Perform and check the runs of a case, and return the outcome of the worst. Raises InputError."""
     began_s = time.monotonic()
     cpu_s = time.process_time()
@@ -136,7 +136,7 @@ def run_case(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutc
     return worst
 
 
-def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
+def _run_with_one_error(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
     plan = replace(plan, on_unconfirmed=lambda failure: report(_outcome_of(case, case.run, failure)))
     with ending_cleanly():
         result = plan.run(run := case.run, NO_PROGRESS, case.area)
@@ -159,7 +159,7 @@ def _run_with_one_error(plan: Plan, case: SweepCase, store_policy: StorePolicy) 
     return replace(outcome, gaps=[gap for gap in result.record.gaps if gap.kind is GapKind.UNFINISHED])
 
 
-def _run_for_note(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
+def _run_for_note(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
     """Perform a case whose failure is only a note, and so is not worth a confirmation in real time."""
     with ending_cleanly(), run_directory() as directory:
         result = plan.perform(plan, case.run._replace(directory=Path(directory)), NO_PROGRESS)
@@ -176,7 +176,7 @@ def _run_for_note(plan: Plan, case: SweepCase, store_policy: StorePolicy) -> See
     return replace(outcome, verdict="unknown", violations=[], claims=[], gaps=gaps)
 
 
-def _outcome_of(case: SweepCase, run: Run, result: ApplicationResult) -> SeedOutcome:
+def _outcome_of(case: SweepCase, run: RunCase, result: ApplicationResult) -> SeedOutcome:
     # The first violation gives the cause, and the story.
     violations_in(result.report).sort(key=lambda violation: (bool(violation.client_bug), harm_rank(violation.rule)))
     outcome = outcome_of(run, result)

@@ -10,8 +10,8 @@ from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record
 from fencepost.harness.application.cluster.scripted_services import fixed_amount_us, stretch_of
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE, InputMutation
-from fencepost.harness.application.deployment.run_records import RunRecord
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.target import BEYOND_US, SweptService
@@ -68,7 +68,7 @@ def _before_restart(declared: "InputCase", swept: SweptService, feed: Feed) -> I
         yield replace(case, run=case.run._replace(script=script), can_provoke=False)
 
 
-def can_flood(run_record: RunRecord, feed: Feed) -> bool:
+def can_flood(run_record: LiveClusterRecord, feed: Feed) -> bool:
     """Return whether a run can give a topic much more input than usual."""
     is_fast = all(other.per_second <= _MOST_RATIO * feed.per_second for other in run_record.setup.feeds)
     return is_fast and fixed_amount_us(run_record.plan, run_record.setup.feeds) is None
@@ -128,7 +128,7 @@ class InputCase:
     def column(self) -> str:
         return self.unusual.name + self.suffix
 
-    def case(self, swept: SweptService, feed: Feed, run: Run) -> SweepCase:
+    def case(self, swept: SweptService, feed: Feed, run: RunCase) -> SweepCase:
         """Return the sweep's case that gives a service this input in this run."""
         return SweepCase(
             row=Row(swept.name, f"input:{feed.topic}"),

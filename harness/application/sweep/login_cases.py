@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.harness.application.deployment.script import Action
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.target import SweptService
@@ -45,7 +45,7 @@ def of_logins(swept: SweptService) -> Iterator[SweepCase]:
     hosts = tuple(swept.hosts())
     case = partial(SweepCase, row=Row(swept.name, "login"), area=Area.LOGIN, can_provoke=False)
 
-    def outliving(tokens: int, is_busy: bool = has_feed, faults: Sequence[Fault] = ()) -> Run:
+    def outliving(tokens: int, is_busy: bool = has_feed, faults: Sequence[Fault] = ()) -> RunCase:
         steps = scripts.outliving(tokens, lifetime_us, is_busy, faults)
         if has_feed:
             return swept.run(steps)

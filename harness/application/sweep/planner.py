@@ -19,7 +19,7 @@ from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.places import Demand, Kind, is_for_failures
 from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import (
     call_cases,
@@ -71,7 +71,9 @@ class SweepPlanner:
     restarts: the case of each service that provokes the requests of its start.
     """
 
-    def __init__(self, plan: Plan, reference: Reference, watched: ApplicationResult, seed: int, never: Never) -> None:
+    def __init__(
+        self, plan: ApplicationPlan, reference: Reference, watched: ApplicationResult, seed: int, never: Never
+    ) -> None:
         self._plan, self._never, self._record = plan, never, watched.record
         self.requests = requests_in(watched)
         self._usual_steps = steps_in(watched)

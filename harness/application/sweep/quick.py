@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.hints import Hint
@@ -40,19 +40,19 @@ def hinted_first(cases: Sequence[SweepCase], hints: Sequence[Hint]) -> list[Swee
     return sorted(cases, key=lambda case: [not hint.fits(case) for hint in hints])
 
 
-def with_short_waits(cases: Sequence[SweepCase], plan: Plan) -> list[SweepCase]:
+def with_short_waits(cases: Sequence[SweepCase], plan: ApplicationPlan) -> list[SweepCase]:
     """Return the cases without waits for session timeouts, except for the first kill of each service."""
     kills = [case for case in in_turns(cases) if case.column in ("kill-before", "kill-after")]
     waiting = {case.row.service: case.name for case in reversed(kills)}
     return [case if case.name in waiting.values() else shortened(case, plan) for case in cases]
 
 
-def shortened(case: SweepCase, plan: Plan) -> SweepCase:
+def shortened(case: SweepCase, plan: ApplicationPlan) -> SweepCase:
     """Return a case in whose runs a killed consumer leaves its group at once. Some also get their input faster."""
     if plan.is_exact:  # a wait costs nothing there
         return case
 
-    def short(run: Run) -> Run:
+    def short(run: RunCase) -> RunCase:
         if run.script is not None and case.area in _MET_BY_ANY_INPUT and not plan.time.skips_waits:
             run = run._replace(script=run.script._replace(steps=scripts.hurried(run.script.steps)))
         return run._replace(removes_dead_members=True)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from fencepost.harness.application.deployment.script import Action
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep import refusal_cases, scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Phase, Row, SweepCase
 from fencepost.harness.application.sweep.requests import Request
@@ -205,7 +205,7 @@ def _with_other_errors(case_of: Callable[[StepFault], SweepCase], step_fault: St
     return replace(case_of(step_fault), other_errors=others, needs_each_error=step_fault.needs_each_error)
 
 
-def _with_fault(run: Run, fault: Fault) -> Run:
+def _with_fault(run: RunCase, fault: Fault) -> RunCase:
     """Return the run with one more fault, which is scheduled with its first disturbance, or else at its start."""
     assert run.script is not None
     steps = list(run.script.steps)
@@ -216,7 +216,7 @@ def _with_fault(run: Run, fault: Fault) -> Run:
     return run._replace(faults=[*run.faults, fault])
 
 
-def _case(request: Request, step_fault: StepFault, run: Run) -> SweepCase:
+def _case(request: Request, step_fault: StepFault, run: RunCase) -> SweepCase:
     row = Row(request.service, request.name, has_columns=True)
     return SweepCase(
         row=row,

@@ -17,7 +17,7 @@ from fencepost.harness.application.deployment.scenarios import PlannedFault
 from fencepost.harness.application.deployment.script import Restart, Script, ScriptStep
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS, Area, Likelihood
@@ -81,7 +81,7 @@ class SweptService:
     """
 
     service: Service
-    plan: Plan
+    plan: ApplicationPlan
     reference: Reference
     watched: ApplicationResult
     seed: int
@@ -167,7 +167,7 @@ class SweptService:
             first + instance for instance in self.deployment.with_instances(instances, self.name).numbers_of(self.name)
         ]
 
-    def run(self, steps: Sequence[ScriptStep], faults: Sequence[PlannedFault] = (), instances: int = 1) -> Run:
+    def run(self, steps: Sequence[ScriptStep], faults: Sequence[PlannedFault] = (), instances: int = 1) -> RunCase:
         """Return a run that leads the service through these steps of a script.
 
         faults: those that are there from its start.
@@ -178,7 +178,7 @@ class SweptService:
             script=script, instances=instances, is_quiet=True
         )
 
-    def run_at_work(self, faults: Sequence[PlannedFault], instances: int = 1) -> Run:
+    def run_at_work(self, faults: Sequence[PlannedFault], instances: int = 1) -> RunCase:
         """Return a run that injects these faults while the service processes input."""
         if self.deployment.feeds:
             return self.run(scripts.around(faults), instances=instances)

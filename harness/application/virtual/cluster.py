@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Self
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import ClockRecord, RunRecord
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
+from fencepost.harness.application.deployment.run_records import ClockRecord, LiveClusterRecord
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.virtual.forks import serving_copy
@@ -51,7 +51,7 @@ class VirtualCluster(DeployedCluster):
     def __init__(
         self,
         launcher: Launcher,
-        plan: RunPlan,
+        plan: LiveClusterPlan,
         prepared: Prepared | None = None,
         salt: str = KNOWN_SALT,
         files: Mapping[str, Callable[[Path], None]] | None = None,
@@ -121,6 +121,6 @@ class VirtualCluster(DeployedCluster):
         """Serve a copy of the cluster in real time for `--verify` and the like, so that the run stays deterministic."""
         return serving_copy(self.server.execution, self._address)
 
-    def _completed(self, run_record: RunRecord) -> RunRecord:
+    def _completed(self, run_record: LiveClusterRecord) -> LiveClusterRecord:
         clock = ClockRecord(is_virtual=True, unsupported=self.observed.unsupported, files=self._files)
         return replace(super()._completed(run_record), clock=clock)

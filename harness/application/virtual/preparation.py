@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster
 from fencepost.harness.application.cluster.topic_access import NOW_MS, read_client_records, topics_of
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment, Expectations
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.running.real_time import run_setup
 from fencepost.harness.application.virtual.launch import boot_variables
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -52,7 +52,7 @@ class Prepared:
         return Counter((topic, record.key) for topic, _, records in self.records for record in records)
 
 
-def prepare(deployment: Deployment, output: int | None, run: Run, watch: ProgressListener) -> Prepared | None:
+def prepare(deployment: Deployment, output: int | None, run: RunCase, watch: ProgressListener) -> Prepared | None:
     """Run `--setup` against a cluster of its own, and return what it has written; None without a setup.
 
     output: the file descriptor for its standard output, or None.
@@ -61,7 +61,7 @@ def prepare(deployment: Deployment, output: int | None, run: Run, watch: Progres
     if deployment.setup is None:
         return None
     began_ms = time.time_ns() // 1_000_000
-    run_plan = RunPlan(replace(deployment, expected=Expectations()), run.seed, directory=run.directory)
+    run_plan = LiveClusterPlan(replace(deployment, expected=Expectations()), run.seed, directory=run.directory)
     with DeployedCluster(run_plan) as cluster:
         # A setup in Python then chooses the same random ids and partitions every time.
         cluster.variables |= boot_variables({"seed": "setup"})

@@ -20,7 +20,7 @@ from fencepost.harness.application.deployment.script import script_from_json, sc
 from fencepost.harness.application.effects.expected import effects_from_json
 from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.output_tail import without_secrets
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.input_cases import UNUSUAL
 from fencepost.harness.application.virtual.preparation import Prepared
 from fencepost.harness.wire.codec.batches import ClientRecord
@@ -50,7 +50,7 @@ class StoredCommand(NamedTuple):
     arguments: list[str]
     directory: str
     sources: str
-    run: Run
+    run: RunCase
     prepared: Prepared | None
 
 
@@ -120,7 +120,7 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
         topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
     }
     faults = faults_from_json(data["faults"])
-    run = Run(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
+    run = RunCase(data["name"], abs(int(data["seed"])), faults, int(data["instances"]), baseline)
     run = run._replace(only=[abs(int(instance)) for instance in data.get("only", ())])
     run = run._replace(committing=list(map(str, data.get("committing", ()))))
     run = run._replace(reading=list(map(str, data.get("reading", ()))))

@@ -12,10 +12,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.application.virtual.cluster import KNOWN_SALT, VirtualCluster
 from fencepost.harness.application.virtual.difference import difference
 from fencepost.harness.application.virtual.launch import (
@@ -70,7 +70,7 @@ class VirtualTime(Time):
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"observed": Observed()}
 
-    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> VirtualCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> VirtualCluster:
         self._find_sources()
         close_fork_servers(keep=_MOST_FORK_SERVERS)
         prepared = prepare(run_plan.deployment, self.output, run, watch)
@@ -87,7 +87,9 @@ class VirtualTime(Time):
         self.observed = cluster.observed
         return cluster
 
-    def repeat(self, plan: Plan, run: Run, run_directory: str | None) -> tuple[ApplicationResult, str | None]:
+    def repeat(
+        self, plan: ApplicationPlan, run: RunCase, run_directory: str | None
+    ) -> tuple[ApplicationResult, str | None]:
         if run_directory is None:
             return super().repeat(plan, run, None)
         # In a fork of the same process, a run that depends on memory addresses would seem to repeat.
@@ -129,7 +131,7 @@ class VirtualTime(Time):
         )
 
 
-def in_virtual_time(plan: Plan, arguments: list[str] | None = None) -> Plan:
+def in_virtual_time(plan: ApplicationPlan, arguments: list[str] | None = None) -> ApplicationPlan:
     """Return the plan with the application inside the simulation.
 
     arguments: those of `fencepost`, for `replay`.

@@ -1,1 +1,1 @@
-"""One module for each command, and one for its output."""
+"""A package for each command or family of commands. `command.py` declares the options, and `output.py` prints."""

@@ -21,7 +21,7 @@ from fencepost.harness.cluster_files.described.description import (
     values_of,
 )
 from fencepost.harness.cluster_files.described.facts import FactName, FactSource, NotApplied, merged_facts
-from fencepost.harness.simulation.spec_checks import MAX_BROKERS, MAX_CONTROLLERS
+from fencepost.harness.simulation.spec.shape_checks import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from fencepost.harness.cluster_files.described.description import Description, node_id_of, roles_of, values_of
 from fencepost.harness.cluster_files.described.identities import chroot_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.node import mode_of, read_server_file
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.procedures.settings import ALL_ZOOKEEPERS, CLUSTER_ID, CONNECT, VOTERS

@@ -19,7 +19,7 @@ from fencepost.model.configuration.known import LOG_PROPERTIES, TOPIC_PROPERTIES
 from fencepost.model.configuration.properties_file import Property
 
 if TYPE_CHECKING:
-    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.spec.spec import RunSpec
 
 #: The topics that are not the user's.
 KAFKAS_TOPICS = (*INTERNAL_TOPICS, REMOTE_METADATA_TOPIC)
@@ -105,7 +105,7 @@ def with_topic(spec: "RunSpec", topic: DescribedTopic) -> "RunSpec":
 
     A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
     """
-    from fencepost.harness.simulation.spec import config_of
+    from fencepost.harness.simulation.spec.spec import config_of
 
     if topic.replicas is not None:
         spec = replace(
@@ -124,7 +124,7 @@ def weakest(spec: "RunSpec", topics: Sequence[DescribedTopic]) -> DescribedTopic
 
     One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.
     """
-    from fencepost.harness.simulation.spec import config_of
+    from fencepost.harness.simulation.spec.spec import config_of
 
     kafka = config_of(spec).kafka
 

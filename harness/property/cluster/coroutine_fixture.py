@@ -6,9 +6,9 @@ assertion makes the run INVALID. One that was never reached makes it UNKNOWN.
 
 Under Hypothesis, an example that tested nothing by chance is set aside with `defer`. The test fails if too many are.
 
-The marker's arguments give a `Deployment`: the cluster, its topics and what to check. A `Plan` performs a `Run`, which
-is a seed with faults, on a cluster that its `time` makes. That cluster's `RunRecord` has what goes into the verdict
-beside the history: failures, notes, and gaps, which are the reasons for UNKNOWN.
+The marker's arguments give a `Deployment`: the cluster, its topics and what to check. An `ApplicationPlan` performs a
+`RunCase`, which is a seed with faults, on a cluster that its `time` makes. That cluster's `LiveClusterRecord` has what
+goes into the verdict beside the history: failures, notes, and gaps, which are the reasons for UNKNOWN.
 """
 
 import inspect
@@ -26,13 +26,13 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.cluster.topic_access import Record, why_unknown
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import planned_faults
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import RunRecord, Verification
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord, Verification
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.plan import Plan, Run, Time
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.application.virtual.cluster import VirtualCluster
 from fencepost.harness.application.virtual.coroutines import Application, Ending, Program, launch_coroutine
 from fencepost.harness.application.virtual.difference import difference
@@ -96,7 +96,7 @@ class _TestCluster(VirtualCluster):
             self.diagnostics.add_gaps(*[Gap(GapKind.NOTHING_RECEIVED, words) for words in unread])
             self.diagnostics.add_notes(*notes)
 
-    def _completed(self, run_record: RunRecord) -> RunRecord:
+    def _completed(self, run_record: LiveClusterRecord) -> LiveClusterRecord:
         if any(ending.is_assertion for ending in self.endings.values()):
             # Report it like a `--verify` command that has exited with 1.
             checks = replace(run_record.checks, verification=Verification(1, [], is_assertion=True))
@@ -117,7 +117,7 @@ class _TestTime(Time):
     inputs: Mapping[str, Any]
     cluster: _TestCluster = field(init=False)
 
-    def new_cluster(self, run_plan: RunPlan, run: Run, watch: ProgressListener) -> _TestCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> _TestCluster:
         with _of_the_marker():
             prepared = prepare(run_plan.deployment, None, run, watch)
             self.cluster = _TestCluster(Launcher(lambda _: partial(launch_coroutine, self.program)), run_plan, prepared)
@@ -203,9 +203,9 @@ class CoroutineCluster:
         time = _TestTime(
             Program(application, shared.inventory, patches, len(deployment.instances)), shared, inputs or {}
         )
-        plan = Plan(deployment, real_time.perform, time=time)
+        plan = ApplicationPlan(deployment, real_time.perform, time=time)
         given = [faults] if isinstance(faults, str | Mapping) else faults
-        run = Run("test", seed, planned_faults(given), is_quiet=True)
+        run = RunCase("test", seed, planned_faults(given), is_quiet=True)
         run = run._replace(baseline=own.baseline)
         if run.faults:
             # That strategy fails a test which never uses its faults.
@@ -241,7 +241,7 @@ def _for_coroutine(deployment: Deployment, until_caught_up: bool, restarts: int)
     return replace(deployment, services=tuple(services), until_caught_up=until_caught_up or deployment.until_caught_up)
 
 
-def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
+def _checked(plan: ApplicationPlan, run: RunCase, time: _TestTime) -> CoroutineRun:
     __tracebackhide__ = True
     result = plan.run(run, NO_PROGRESS)
     cluster, notes = time.cluster, [_HASHING] if sys.flags.hash_randomization else []
@@ -261,7 +261,7 @@ def _checked(plan: Plan, run: Run, time: _TestTime) -> CoroutineRun:
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 
-def _passes(run: Run, result: ApplicationResult) -> bool:
+def _passes(run: RunCase, result: ApplicationResult) -> bool:
     """Return whether the run is valid, or is a Hypothesis example that is set aside.
 
     An example is set aside if no generated fault has begun, or a consumer got nothing. Too many fail the test.
@@ -277,7 +277,9 @@ def _passes(run: Run, result: ApplicationResult) -> bool:
     return result.verdict == "valid"
 
 
-def _words(plan: Plan, run: Run, time: _TestTime, result: ApplicationResult, notes: Sequence[str]) -> str:
+def _words(
+    plan: ApplicationPlan, run: RunCase, time: _TestTime, result: ApplicationResult, notes: Sequence[str]
+) -> str:
     """Return the message of a failed run. If the user will see the message, store and repeat the run first."""
     lines = list(notes)
     if is_shown():

@@ -15,10 +15,10 @@ from typing import Any
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.cluster_plan import Outputs
 from fencepost.harness.application.deployment.config_file import ConfigFile, read_config
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.given import filled_from
-from fencepost.harness.application.deployment.run_plan import Outputs
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import warn_of
 from fencepost.histories.errors import InputError

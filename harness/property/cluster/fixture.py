@@ -42,18 +42,18 @@ from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report
 from fencepost.harness.results.terminal.notes import checker_notes, losses_by_design
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.as_released import model_of
-from fencepost.harness.simulation.plugin_use import attribute_notes
+from fencepost.harness.simulation.execution.plugin_use import attribute_notes
 from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.simulation.plugins.plugin import change_names, changed_words
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.as_released import model_of
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line

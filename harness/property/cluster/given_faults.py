@@ -11,8 +11,7 @@ from typing import Any
 
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
-from fencepost.harness.simulation.line_times import ready_at
-from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.simulation.execution.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.faults import as_written, expanded
 from fencepost.harness.simulation.schedules.schedule_file import (
     asked,
@@ -21,7 +20,8 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_fields,
     read_schedule,
 )
-from fencepost.harness.simulation.spec import RunSpec, plugin_info
+from fencepost.harness.simulation.spec.line_times import ready_at
+from fencepost.harness.simulation.spec.spec import RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.flags import Interface, spelled_for

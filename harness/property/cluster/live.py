@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, Self
 
 from fencepost.harness.application.cluster import live_cluster
-from fencepost.harness.application.deployment.run_plan import RunPlan
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.processes.output_tail import STDOUT
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import run_directory
@@ -76,7 +76,7 @@ def marked_cluster(options: Mapping[str, Any]) -> Iterator[LiveCluster]:
             # The commands of that file need a directory for their own files.
             directory = stack.enter_context(run_directory())
         seed = own.seed if context.seed is None else context.seed  # --fencepost-seed
-        cluster = stack.enter_context(MarkedCluster(RunPlan(deployment, seed, own.baseline, directory)))
+        cluster = stack.enter_context(MarkedCluster(LiveClusterPlan(deployment, seed, own.baseline, directory)))
         # The file may have a setup command, and feeds, which write input to topics.
         if (deployment.setup or deployment.feeds) and not set_up(cluster, STDOUT, NO_PROGRESS):
             raise InputError(cluster.diagnostics.failures[0])

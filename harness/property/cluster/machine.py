@@ -50,10 +50,10 @@ from fencepost.harness.property.defaults import (
 from fencepost.harness.property.examples import expect, note_tested, warn_of
 from fencepost.harness.property.strategies.clusters import spec_for
 from fencepost.harness.property.strategies.faults import fault_at, mild_faults, timing_of
-from fencepost.harness.results.runs.run import injects_no_fault
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
-from fencepost.harness.simulation.operations.kinds import KINDS
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.operations.kinds import KINDS
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import injects_no_fault
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.user_rule import UserRule

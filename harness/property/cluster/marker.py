@@ -12,13 +12,13 @@ from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.overrides import as_tuple
 from fencepost.harness.results.runs.rule_files import rules_of
-from fencepost.harness.simulation.as_released import as_released
-from fencepost.harness.simulation.own_workload import with_own_operations
-from fencepost.harness.simulation.plugin_use import private_notes
+from fencepost.harness.simulation.execution.plugin_use import private_notes
 from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins
-from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec_checks import check_shape
+from fencepost.harness.simulation.spec.as_released import as_released
+from fencepost.harness.simulation.spec.shape_checks import check_shape
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.workload.own_workload import with_own_operations
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration

@@ -14,10 +14,10 @@ from fencepost.harness.property.examples import defer, note_tested, warn
 from fencepost.harness.property.strategies.campaign_runs import CampaignRun, campaign_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
 from fencepost.harness.property.strategies.operations import framed
-from fencepost.harness.simulation.line_times import long_enough
-from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
-from fencepost.harness.simulation.spec import (
+from fencepost.harness.simulation.execution.plugin_use import is_unused, unused_parts
+from fencepost.harness.simulation.spec.line_times import long_enough
+from fencepost.harness.simulation.spec.operations.reading import read_written
+from fencepost.harness.simulation.spec.spec import (
     SHARE,
     TIERED,
     TRANSACTIONS,

@@ -19,13 +19,13 @@ from fencepost.harness.property.defaults import BEGIN_US, TOPICS, partition_name
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.simulation.cluster_state import ClusterState
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.framing import framed_from
-from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.running_state import ReadOnly, RunningState
-from fencepost.harness.simulation.spec import RunSpec, uses_tiered_topics, with_required_quorum
-from fencepost.harness.simulation.workload import membership
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.running_state import ReadOnly, RunningState
+from fencepost.harness.simulation.spec.operations.reading import read_written
+from fencepost.harness.simulation.spec.spec import RunSpec, uses_tiered_topics, with_required_quorum
+from fencepost.harness.simulation.workload.clients import membership
+from fencepost.harness.simulation.workload.framing import framed_from
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
 from fencepost.histories.group_partitions import INTERNAL_TOPICS

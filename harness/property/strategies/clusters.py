@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION_US, QUORUM, SHAPE, ClusterSettings, GeneratedCluster
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration

@@ -24,9 +24,9 @@ from fencepost.harness.property.strategies.clusters import GeneratedFaults, draw
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.strategies.random_source import SEEDS, HypothesisRandomSource, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
-from fencepost.harness.simulation.execution import fault_timing_of
-from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.timing import phases
+from fencepost.harness.simulation.execution.execution import fault_timing_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.modes import Mode

@@ -22,18 +22,14 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, TOPICS, GeneratedCluster, partition_names
 from fencepost.harness.property.strategies.clusters import marked_spec
-from fencepost.harness.simulation.framing import creation_us, framed_from, needed_topics
-from fencepost.harness.simulation.operations.kinds import KINDS
-from fencepost.harness.simulation.operations.reading import read_operation
-from fencepost.harness.simulation.operations.values import TOPIC_LIST, WrongValueError
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.transactions_workload import PIPELINE, PREFIX
-from fencepost.harness.simulation.workload import (
-    GROUPS,
-    PARTITIONS,
-    membership,
-    partitions_of,
-)
+from fencepost.harness.simulation.spec.operations.kinds import KINDS
+from fencepost.harness.simulation.spec.operations.reading import read_operation
+from fencepost.harness.simulation.spec.operations.values import TOPIC_LIST, WrongValueError
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.topics import PARTITIONS
+from fencepost.harness.simulation.workload.clients import GROUPS, membership, partitions_of
+from fencepost.harness.simulation.workload.framing import creation_us, framed_from, needed_topics
+from fencepost.harness.simulation.workload.transactions import PIPELINE, PREFIX
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.workload import Op

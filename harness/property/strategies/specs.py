@@ -15,8 +15,8 @@ from fencepost.harness.property.strategies.clusters import end_us
 from fencepost.harness.property.strategies.faults import draw_schedule
 from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.results.runs.run import injects_no_fault
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import injects_no_fault
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
-from fencepost.harness.simulation.workload import TOPICS
+from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -21,9 +21,10 @@ from fencepost.harness.real.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
 from fencepost.harness.results.analysis.history_index import fields_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.spec_validation import check_faults, check_spec
-from fencepost.harness.simulation.workload import TOPICS, Operations, membership
+from fencepost.harness.simulation.workload.clients import Operations, membership
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event

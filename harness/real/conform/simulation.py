@@ -12,8 +12,8 @@ from fencepost.harness.real.conform.facts import ObservedBehaviour, facts
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.vocabulary import Injected
 
 

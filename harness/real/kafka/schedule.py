@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
 from fencepost.harness.real.run.schedule import random_schedule
-from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.nemesis.core.fault_timing import FaultTiming

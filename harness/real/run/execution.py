@@ -21,7 +21,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import still_running
 from fencepost.harness.results.runs.result import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.spec import forced_in_header
+from fencepost.harness.simulation.spec.spec import forced_in_header
 from fencepost.histories.errors import StoreError
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds

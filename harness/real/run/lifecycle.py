@@ -27,7 +27,7 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
-from fencepost.harness.simulation.spec import DEFAULT_DURATION_US
+from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US
 from fencepost.harness.simulation.spec_validation import check_duration
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.event import Event

@@ -22,7 +22,7 @@ from fencepost.harness.results.debugger.what_if import with_setting, without_fau
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

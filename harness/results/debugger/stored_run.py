@@ -17,10 +17,10 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.loading import load_run
-from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.replay import (
     SAME,
     SINCE,
+    UNREPEATABLE,
     first_difference,
     model_of,
     stop_as_stored,
@@ -30,11 +30,11 @@ from fencepost.harness.results.runs.replay import (
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.cluster_state import ClusterState
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.simulation.execution.cluster_state import ClusterState
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.plugin_use import acts_during_run
 from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options, plugins_in
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import read_duration

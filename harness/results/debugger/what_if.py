@@ -16,12 +16,12 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.results.runs.result import RunResult, check_events, finish
-from fencepost.harness.results.runs.run import drive
+from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.procedures.setup import node_config
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.procedure_setup import node_config
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header
@@ -88,7 +88,7 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
 
 def _run_to_end(run: StoredRun, copy: Execution, watch: ProgressListener) -> WhatIfResult:
     crash, events = drive(copy.with_progress(watch)), copy.recorder.events
-    gaps = [] if crash is None else [crash.gap]
+    gaps = [] if crash is None else [gap_of_crash(crash)]
     if run.has_application:
         gaps.append(Gap(GapKind.NOT_CHECKED, "recorded requests cannot react, so only the cluster was checked"))
     # The stored run was compared with its baseline, and this one is not.

@@ -9,7 +9,7 @@ from typing import IO, Any
 
 from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 
 _TEST = '''\

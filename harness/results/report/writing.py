@@ -24,9 +24,9 @@ from fencepost.harness.results.violations.order import explained_first, lowest_f
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.as_released import ReleaseModel
-from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
+from fencepost.harness.simulation.spec.as_released import ReleaseModel
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED_WORDS
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

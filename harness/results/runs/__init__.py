@@ -1,1 +1,1 @@
-"""One run: running, checking, storing and replaying it."""
+"""The result of one run: making, storing, loading and replaying it."""

@@ -11,8 +11,8 @@ from pathlib import PurePath
 from typing import Any
 
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.simulation.as_released import ReleaseModel, model_of
-from fencepost.harness.simulation.generated_cluster import (
+from fencepost.harness.simulation.spec.as_released import ReleaseModel, model_of
+from fencepost.harness.simulation.spec.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
     GENERATED_WORDS,
@@ -21,8 +21,8 @@ from fencepost.harness.simulation.generated_cluster import (
     release_of,
     with_generated_cluster,
 )
-from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY

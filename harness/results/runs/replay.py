@@ -17,7 +17,6 @@ from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.loading import load_run, stored_results
-from fencepost.harness.results.runs.plugin_checks import UNREPEATABLE
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.results.violations.reported import (
@@ -26,10 +25,10 @@ from fencepost.harness.results.violations.reported import (
     violations_of,
 )
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.plugin_use import acts_during_run
 from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, changed_words
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
@@ -40,6 +39,8 @@ from fencepost.histories.store import HISTORY, RECORDING, RESULTS, SPEC, read_js
 
 #: How many events are shown before a moment, or for a violation.
 LAST_EVENTS = 5
+DETERMINISM_ADVICE = "use no real clock, no `random`, no order of a set of texts, and no state outside of `self`"
+UNREPEATABLE = f"the plugin is not deterministic, or a file that it reads was edited; {DETERMINISM_ADVICE}"
 #: How the model that wrote a run compares with the current one. Unknown: the run has no fingerprint.
 SAME, CHANGED, UNKNOWN_MODEL = "same", "changed", "unknown"
 #: Why a replay may differ from the stored run.

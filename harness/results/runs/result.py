@@ -24,7 +24,6 @@ from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
-from fencepost.histories.text.durations import seconds
 from fencepost.histories.user_rule import UserRule
 
 if TYPE_CHECKING:
@@ -32,33 +31,12 @@ if TYPE_CHECKING:
 
     from fencepost.harness.results.analysis.baseline.comparison import Figures
     from fencepost.harness.results.violations.reported import ReportedViolation
-    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.execution.crash import Crash
+    from fencepost.harness.simulation.spec.spec import RunSpec
     from fencepost.histories.event import Event
 
 T = TypeVar("T")
 R = TypeVar("R", bound="RunResult")
-
-
-@dataclass(frozen=True, slots=True)
-class Crash:
-    """An exception in the model or a plugin, with its location and virtual time. The run's verdict is `unknown`."""
-
-    error: str
-    where: str
-    time_us: int
-    details: str
-    is_of_plugin: bool = False
-
-    @property
-    def gap(self) -> Gap:
-        """The crash as a reason for UNKNOWN."""
-        return Gap(GapKind.PLUGIN_FAILED if self.is_of_plugin else GapKind.CRASH, self.words())
-
-    def words(self) -> str:
-        """Describe the crash in one line."""
-        if self.is_of_plugin:
-            return f"at {seconds(self.time_us)}, {self.error}"
-        return f"the model crashed at {seconds(self.time_us)}: {self.error} in {self.where}"
 
 
 class Deferred(Generic[T]):
@@ -110,7 +88,7 @@ class RunResult:
     coverage: Deferred[Coverage] = Deferred(partial(Coverage))
     kernel_events: int = 0
     end_us: int = 0
-    crash: Crash | None = None
+    crash: "Crash | None" = None
     stopped_at: int | None = None
     notes: list[str] = field(default_factory=list)
     run_directory: Path | None = None
@@ -173,6 +151,11 @@ def finish(
         claims=conclusion.claims,
         coverage=partial(coverage, events, header),
     )
+
+
+def gap_of_crash(crash: "Crash") -> Gap:
+    """Return a crash as a reason for UNKNOWN."""
+    return Gap(GapKind.PLUGIN_FAILED if crash.is_of_plugin else GapKind.CRASH, crash.words())
 
 
 def check_events(

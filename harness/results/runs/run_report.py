@@ -1,5 +1,6 @@
 """Turns a run's result into its report, which `results.json` stores and `--json` prints."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -13,7 +14,6 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
-from fencepost.harness.results.runs.known_flaws import add_flaws
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
@@ -23,10 +23,14 @@ from fencepost.harness.results.violations.reported import (
     violations_in,
     violations_of,
 )
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.as_released import exact_release
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
+from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.released import Flaw
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -96,7 +100,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "judged": result.under_test(),
         "written_by": written_by(),
     }
-    add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
+    _add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
     if result.rules_without_change is not None:
         for violation in violations_in(data):
             violation.without_change = result.rules_without_change
@@ -198,3 +202,12 @@ def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
     if not steps or layer_of(violation.rule, violation.checker) is Layer.PROGRAM:
         return replace(violation.explanation, steps=steps)
     return replace(violation.explanation, steps=steps, is_about_servers=True, before=causes.before(violation, steps))
+
+
+def _add_flaws(
+    violations: Sequence[ReportedViolation], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]
+) -> None:
+    """Attach to the first violation of each rule the known flaws that were found to cause it."""
+    for rule, flaws in flaws_by_rule.items():
+        first = next(violation for violation in violations if violation.rule == rule)
+        first.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]

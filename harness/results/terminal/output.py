@@ -42,7 +42,7 @@ from fencepost.model.configuration.effective import SHORTENED
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.simulation.spec.spec import RunSpec
 
 
 def warn_unstored(lines: Iterable[str | None]) -> None:

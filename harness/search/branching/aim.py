@@ -17,7 +17,7 @@ from fencepost.harness.search.branching.pairs import NearMiss
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.search.branching.work import Awaited, Work
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import log_uniform

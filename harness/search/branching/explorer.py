@@ -32,8 +32,8 @@ from fencepost.harness.search.branching.planner import Planner
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.trace import RunTrace
 from fencepost.harness.search.branching.trunk import Suspicion, Trunk
-from fencepost.harness.simulation.early_heal import healed_at
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.early_heal import healed_at
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 
 #: Of each so many branches, one runs to the end.

@@ -10,8 +10,9 @@ stay right, so a copy of the run has the same history as its spec has from the s
 from collections.abc import Callable
 from itertools import cycle
 
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.workload import TOPICS, Operations, allow_all
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import Operations, allow_all
 from fencepost.histories.partition_names import index_of, topic_of
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from fencepost.harness.search.branching import focus
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import referred_to

@@ -18,11 +18,11 @@ from fencepost.harness.search.branching.plan import BranchPlan, earliest_us, lat
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.tactics import Tactic
 from fencepost.harness.search.branching.trace import RunTrace
-from fencepost.harness.simulation.contention import Contention
-from fencepost.harness.simulation.features import VOTER_KINDS
-from fencepost.harness.simulation.generation import fault_timing_of, has_generated_cluster, suited_to_settings
-from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.timing import phases
+from fencepost.harness.simulation.spec.features import VOTER_KINDS
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.workload.contention import Contention
+from fencepost.harness.simulation.workload.generation import fault_timing_of, has_generated_cluster, suited_to_settings
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, stream_number
 from fencepost.nemesis.generators.continuations import SLACK_US

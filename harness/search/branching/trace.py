@@ -13,7 +13,7 @@ from fencepost.harness.results.analysis.states import states
 from fencepost.harness.search.branching.handovers import Handover, handovers
 from fencepost.harness.search.branching.pairs import NearMiss, Pair, PairTracer
 from fencepost.harness.search.branching.rarity import state_ids
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.event import OBSERVE
 from fencepost.nemesis.core.events import MESSAGES, OBSERVED, SENT
 from fencepost.nemesis.generators.continuations import Moment

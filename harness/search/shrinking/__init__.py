@@ -13,10 +13,8 @@ from typing import Any
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
-from fencepost.harness.results.runs.explanation import explain
 from fencepost.harness.results.runs.loading import stored_results
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
-from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import violations_in
@@ -24,9 +22,11 @@ from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
-from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.simulation.execution.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.explanation import explain
+from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import require_code
 

@@ -20,16 +20,17 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import drive, run
 from fencepost.harness.results.violations.order import rules, worst_first
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries
 

@@ -17,13 +17,13 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import SpecRun
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.faults import stream_number

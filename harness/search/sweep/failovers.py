@@ -10,19 +10,19 @@ from itertools import cycle
 from typing import NamedTuple
 
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.simulation.final_reads import with_final_reads
-from fencepost.harness.simulation.generation import suited_to_settings
-from fencepost.harness.simulation.spec import RunSpec, config_of, with_required_quorum
-from fencepost.harness.simulation.timing import phases
-from fencepost.harness.simulation.workload import (
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import (
     EVERYTHING,
     GROUPS,
-    TOPICS,
     allow_all,
     new_topic,
     one_write,
     services_us,
 )
+from fencepost.harness.simulation.workload.final_reads import with_final_reads
+from fencepost.harness.simulation.workload.generation import suited_to_settings
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import DYNAMIC_QUORUM

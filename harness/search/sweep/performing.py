@@ -14,7 +14,6 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import SpecRun, drive
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.pool import set_deadline
@@ -25,9 +24,11 @@ from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
 from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
-from fencepost.harness.simulation.early_heal import healed_at
+from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.early_heal import healed_at
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import SpecRun
 from fencepost.nemesis.core.events import SYNCED
 from fencepost.nemesis.core.faults import Fault, Trigger
 

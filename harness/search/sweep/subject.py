@@ -18,7 +18,7 @@ from fencepost.harness.search.sweep.failovers import FAILOVERS
 from fencepost.harness.search.sweep.performing import Beginning, CaseRun
 from fencepost.harness.search.sweep.plan import case_names, sweep_cases, swept_kinds
 from fencepost.harness.search.sweep.tracing import TracedFailover, trace_failover, trace_schedule
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from fencepost.harness.results.runs.run import drive
 from fencepost.harness.search.branching.handovers import HandoverKind, handovers
 from fencepost.harness.search.sweep.failovers import Failover, SweepTimes, run_around
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.recovered import outstanding_work
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.recovered import outstanding_work
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.text.durations import seconds

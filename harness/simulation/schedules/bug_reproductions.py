@@ -14,9 +14,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.simulation.operations.reading import read_workload
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.operations.reading import read_workload
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.store import read_json
 from fencepost.histories.text.durations import read_duration

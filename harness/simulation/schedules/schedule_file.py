@@ -23,11 +23,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from fencepost.harness.simulation.json_fields import FieldReader, texts, whole
-from fencepost.harness.simulation.operations.reading import read_workload
 from fencepost.harness.simulation.plugins.faults import expanded
-from fencepost.harness.simulation.procedures.reading import is_procedure
-from fencepost.harness.simulation.spec import (
+from fencepost.harness.simulation.spec.json_fields import FieldReader, texts, whole
+from fencepost.harness.simulation.spec.operations.reading import read_workload
+from fencepost.harness.simulation.spec.procedures.reading import is_procedure
+from fencepost.harness.simulation.spec.spec import (
     MIN_DURATION_US,
     RunSpec,
     plugin_info,

@@ -13,10 +13,10 @@ latencies off, and `sources` says where each property came from.
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.simulation.as_released import repaired
-from fencepost.harness.simulation.execution import complete
-from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.spec import (
+from fencepost.harness.simulation.execution.execution import complete
+from fencepost.harness.simulation.spec.as_released import repaired
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED, with_generated_cluster
+from fencepost.harness.simulation.spec.spec import (
     PLAIN,
     SHARE,
     TIERED,
@@ -28,8 +28,8 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
     with_required_quorum,
 )
+from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.simulation.timing import phases
 from fencepost.nemesis.core.faults import Fault
 
 

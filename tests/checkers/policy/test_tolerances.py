@@ -27,8 +27,8 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import FAULT, INFO, INVOKE, OK
 from fencepost.histories.header import Header
 

@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.config_file import KEYS, read_config
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.templates import Template
-from fencepost.harness.cli.commands import application
+from fencepost.harness.cli.commands.application import command as application
 from fencepost.harness.property.cluster.deployments import deployment_of
 
 FILE = """

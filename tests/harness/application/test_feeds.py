@@ -19,9 +19,9 @@ from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record,
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.deployment import sample_files
 from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.config_file import read_config
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import RunRecord, SetupRecord
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord, SetupRecord
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.application.results import load
 from fencepost.harness.runtime.clock import Clock
@@ -41,13 +41,14 @@ def _in_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     Path("a.avsc").write_text('{"type": "record", "name": "A", "fields": [{"name": "id", "type": "string"}]}')
 
 
-def record_of(content: str) -> RunRecord:
+def record_of(content: str) -> LiveClusterRecord:
     Path("fencepost.toml").write_text(content)
     file = read_config(Path("fencepost.toml"))
     deployment = describe(file.arguments(), file)
     registry = Registry(None, deployment.schemas, listens=False)
-    return RunRecord(
-        RunPlan(deployment), SetupRecord(feeds=[prepared(feed, deployment, registry, {}) for feed in deployment.feeds])
+    return LiveClusterRecord(
+        LiveClusterPlan(deployment),
+        SetupRecord(feeds=[prepared(feed, deployment, registry, {}) for feed in deployment.feeds]),
     )
 
 

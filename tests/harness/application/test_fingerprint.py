@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.config_file import read_config
 from fencepost.harness.application.processes.stack_dumps import with_probe
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.fingerprint import Fingerprint, Reads, noting_reads
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.results.runs import program_files
 
 FILES = {
@@ -48,7 +48,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def fingerprint(reads: Reads | None = None) -> Fingerprint:
     deployment = describe({"topics": ["orders"], "setup": "cat rows/*.csv"}, read_config(Path("fencepost.toml")), [])
-    return Fingerprint(Plan(deployment, real_time.perform), reads or Reads())
+    return Fingerprint(ApplicationPlan(deployment, real_time.perform), reads or Reads())
 
 
 @pytest.mark.parametrize("name", list(FILES)[1:])

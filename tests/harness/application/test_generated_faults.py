@@ -12,9 +12,9 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurr
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Reference
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
@@ -120,7 +120,7 @@ def test_a_fault_takes_over_the_trigger_of_the_one_that_it_followed() -> None:
 
 
 def test_consecutive_seeds_spread_a_scenario_over_the_occurrences() -> None:
-    plan, schedule = Plan(Deployment(), real_time.perform), Schedule("lost-ack", ["lost-ack"])
+    plan, schedule = ApplicationPlan(Deployment(), real_time.perform), Schedule("lost-ack", ["lost-ack"])
     numbers = [Reference(PIPELINE).run_of(plan, schedule, seed, seed).faults[0].number for seed in range(1, 9)]
     assert numbers[0] == 1
     assert len({number // 20 for number in numbers}) == 5

@@ -12,7 +12,7 @@ from fencepost.harness.application.deployment.planned_faults import faults_to_js
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.campaign import ApplicationSubject
-from fencepost.harness.application.running.plan import Plan, Run
+from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.shrinking import reduction
 from fencepost.harness.application.shrinking.reduction import Attempt, Reduced, Smaller, Tried, reduce_failures
@@ -40,7 +40,7 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
 
         monkeypatch.setattr(reduction, "run_attempt", attempt)
         reference = Reference(Profile({"application:fetched": 9}))
-        subject = ApplicationSubject(Plan(Deployment(), real_time.perform, **plan), reference)
+        subject = ApplicationSubject(ApplicationPlan(Deployment(), real_time.perform, **plan), reference)
         failure = SeedOutcome(
             1, "invalid", violations=[reported({"rule": "NoLostWrite"})], faults=json.dumps(faults_to_json(FAULTS))
         )
@@ -85,7 +85,7 @@ def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monke
         return Tried(reported({"rule": one.rule}) if fails else None, list(range(5)), "", None, None, guesses, errors)
 
     monkeypatch.setattr(reduction, "run_attempt", attempt)
-    plan = Plan(Deployment(), real_time.perform, is_exact=True)
-    reduced = reduction.reduce_failure(Attempt(plan, Run("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
+    plan = ApplicationPlan(Deployment(), real_time.perform, is_exact=True)
+    reduced = reduction.reduce_failure(Attempt(plan, RunCase("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
     assert reduced.part == "the reader"
     assert [(fault.kind, fault.at_us) for fault in reduced.faults] == [("pause", 2_000_000), ("fail", 2_000_000)]

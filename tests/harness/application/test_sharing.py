@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import RunRecord
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.footprint import Footprint, watching_footprint
 from fencepost.harness.application.processes.stack_dumps import with_probe
 from fencepost.harness.application.running.sharing import why_shared
@@ -47,13 +47,13 @@ def test_what_a_program_leaves_outside_its_run(program: str, has_probe: bool, wo
         with subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
             process.stdout.readline()
             footprint.look()
-    why = why_shared(RunRecord(RunPlan(describe({"command": ["app"]}))), footprint)
+    why = why_shared(LiveClusterRecord(LiveClusterPlan(describe({"command": ["app"]}))), footprint)
     assert why is None if words is None else words in why
 
 
 def test_servers_and_ports_that_the_run_does_not_own() -> None:
     def why(footprint: Footprint, **options: object) -> str | None:
-        return why_shared(RunRecord(RunPlan(describe({"command": ["app"], **options}))), footprint)
+        return why_shared(LiveClusterRecord(LiveClusterPlan(describe({"command": ["app"], **options}))), footprint)
 
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]

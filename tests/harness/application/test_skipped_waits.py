@@ -21,7 +21,7 @@ from skipped_waits import needs_skipping
 from fencepost.harness.application.running import skipped_waits
 from fencepost.harness.application.skipping.support import library
 from fencepost.harness.application.skipping.threads import read_proc
-from fencepost.harness.cli.commands import application_clock
+from fencepost.harness.cli.commands.application import clock as application_clock
 
 SLEEPY = """
 import os, time

@@ -23,14 +23,14 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.scripted_services import fitted
 from fencepost.harness.application.cluster.topic_access import new_record
 from fencepost.harness.application.deployment.building import describe
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Service
 from fencepost.harness.application.deployment.input_mutations import without_fields
-from fencepost.harness.application.deployment.run_plan import RunPlan
 from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.plan import Plan
+from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep.cases import Area, Proof, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell, State, run_case
@@ -44,7 +44,8 @@ from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.words import grid_lines, mark_of
 from fencepost.harness.application.virtual.launch import close_fork_servers
 from fencepost.harness.application.virtual.virtual_time import in_virtual_time
-from fencepost.harness.cli.commands import application, campaign_output
+from fencepost.harness.cli.commands.application import command as application
+from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
@@ -81,7 +82,7 @@ class Planned:
         work = {"topics": ["orders:2", "numbered"], "feeds": ["orders:10/s"], "pipelines": ["orders:numbered"]}
         small = {"brokers": 1, "controllers": 1, "duration": "3s", "allow": ["duplicates"], "store": store}
         deployment = describe({"command": [sys.executable, str(EXAMPLE / "service.py")], **work, **small})
-        self.plan = in_virtual_time(Plan(deployment, real_time.perform))
+        self.plan = in_virtual_time(ApplicationPlan(deployment, real_time.perform))
         watched = run_without_faults(
             self.plan, 1, lambda _: nullcontext(NO_PROGRESS), script=watching_script(deployment)
         )
@@ -215,7 +216,7 @@ def test_quick_has_a_budget_for_any_number_of_calls(planned: Planned) -> None:
     taken = within_budget([*calls, *usual, other], [Hint("", "", "call-199")])
     assert (len(taken), other in taken, calls[-1] in taken) == (40, True, True)
     assert {case.area for case in taken} == {Area.CALL, *(case.area for case in filter(is_quick, usual))}
-    short = with_short_waits(taken, Plan(planned.plan.deployment, real_time.perform))
+    short = with_short_waits(taken, ApplicationPlan(planned.plan.deployment, real_time.perform))
     steps = [(old.run.script.steps, new.run.script.steps) for old, new in zip(taken, short, strict=True)]
     assert any(old != new for old, new in steps)
     assert all([step.amount_us for step in old] == [step.amount_us for step in new] for old, new in steps)
@@ -224,7 +225,7 @@ def test_quick_has_a_budget_for_any_number_of_calls(planned: Planned) -> None:
 
 
 def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> None:
-    run_plan = RunPlan(planned.plan.deployment)
+    run_plan = LiveClusterPlan(planned.plan.deployment)
     for case in planned.cases.values():
         assert (
             sum(step.amount_us for step in fitted(case.run.script.steps, run_plan, run_plan.deployment.feeds))

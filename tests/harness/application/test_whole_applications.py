@@ -15,10 +15,10 @@ from plugged_pytest import run_pytest
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.checking_commands import CheckingCommands
+from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment, Expectations
 from fencepost.harness.application.deployment.diagnostics import Diagnostics
-from fencepost.harness.application.deployment.run_plan import RunPlan
-from fencepost.harness.application.deployment.run_records import RunRecord, Verification
+from fencepost.harness.application.deployment.run_records import LiveClusterRecord, Verification
 from fencepost.harness.application.processes.output_tail import last_lines
 from fencepost.harness.application.results import load
 from fencepost.harness.runtime.shell import ShellCommand
@@ -105,13 +105,13 @@ def test_senseless_options_get_one_line_and_leave_the_report(fencepost: Command,
     assert (code, err.count("\n"), Path("junit.xml").read_text()) == (254, 1, report)
 
 
-def after(limit_s: float = 60, **texts: str) -> RunRecord:
+def after(limit_s: float = 60, **texts: str) -> LiveClusterRecord:
     expected = Expectations(**{name: ShellCommand(name, text) for name, text in texts.items()})
     diagnostics = Diagnostics()
     checking = CheckingCommands(expected, limit_s, {}, diagnostics)
     checking.run_before("host:1")
     checking.run_after("host:1")
-    return RunRecord(RunPlan(Deployment()), checks=checking.record, gaps=tuple(diagnostics.gaps))
+    return LiveClusterRecord(LiveClusterPlan(Deployment()), checks=checking.record, gaps=tuple(diagnostics.gaps))
 
 
 @pytest.mark.parametrize(

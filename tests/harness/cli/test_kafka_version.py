@@ -7,8 +7,8 @@ import pytest
 from command_line import Command, in_process
 from wire_cluster import WireCluster, without_release
 
-from fencepost.harness.simulation.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.wire.spec import wire_spec, wire_spec_from_data
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS

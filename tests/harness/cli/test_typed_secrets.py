@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from fencepost.harness.cli.commands.application import exec_command
-from fencepost.harness.cli.commands.retest import narrowed_command
+from fencepost.harness.cli.commands.application.command import exec_command
+from fencepost.harness.cli.commands.common.retest import narrowed_command
 
 
 def retest_of(typed: str, monkeypatch: pytest.MonkeyPatch) -> str:

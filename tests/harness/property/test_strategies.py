@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.strategies.operations import FUNCTIONS, framed
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import kinds_of

@@ -23,7 +23,7 @@ from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.configuration.shape import Shape
 

@@ -8,8 +8,9 @@ import pool_tasks
 import pytest
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.harness.cli.commands import campaign_export, campaign_output
-from fencepost.harness.cli.commands import campaigns as commands
+from fencepost.harness.cli.commands.campaign import command as commands
+from fencepost.harness.cli.commands.campaign import export as campaign_export
+from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
@@ -17,8 +18,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.features import kinds_of_features
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.features import kinds_of_features
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import StoreError
 from fencepost.histories.store import read_json
 from fencepost.nemesis.schedule.reading import kinds_of

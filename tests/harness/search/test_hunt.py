@@ -9,7 +9,7 @@ import pytest
 from command_line import in_process
 from reported import reported
 
-from fencepost.harness.cli.commands import bug_output
+from fencepost.harness.cli.commands.bugs import output as bug_output
 from fencepost.harness.search import hunt as hunts
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome

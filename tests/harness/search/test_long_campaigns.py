@@ -13,7 +13,8 @@ import pool_tasks
 import pytest
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.cli.commands import campaign_export, campaign_output
+from fencepost.harness.cli.commands.campaign import export as campaign_export
+from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.cli.options import pools
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
@@ -22,7 +23,7 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import KEPT, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.store import read_json
 
 

@@ -10,9 +10,9 @@ from fencepost.harness.search.branching.pairs import Pair, missing_pairs
 from fencepost.harness.search.branching.rarity import state_ids
 from fencepost.harness.search.branching.trunk import Trunk
 from fencepost.harness.search.branching.work import Awaited, Work
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.simulation.workload import new_topic, one_write
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.workload.clients import new_topic, one_write
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 

@@ -10,12 +10,12 @@ import pytest
 from command_line import in_process
 
 from fencepost import __version__
-from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search import soak as soaks
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 

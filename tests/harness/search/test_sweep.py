@@ -13,7 +13,6 @@ from locations import ROOT
 
 from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.results.runs.run import run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import ThisProcess
 from fencepost.harness.search.campaign import run_campaign
@@ -23,8 +22,9 @@ from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
 from fencepost.harness.search.sweep.plan import swept_kinds
 from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.search.sweep.tracing import trace_failover
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

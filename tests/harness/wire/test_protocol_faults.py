@@ -15,8 +15,8 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.wire.broker.census import Sender
 from fencepost.harness.wire.error_cases import ErrorClass, error_cases, possible_cases
 from fencepost.harness.wire.execution import WireExecution

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 from live_cluster import SECOND, Hand
 
-from fencepost.harness.simulation.timing import latencies
+from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics

@@ -8,8 +8,8 @@ from command_line import in_process
 
 from fencepost.harness.advice.assessing import migration
 from fencepost.harness.advice.compare.migration import STEPS
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.bugs.migration_flaws import SkipsEpochCheck
 from fencepost.model.configuration.cluster.reading import read_cluster
 from fencepost.model.configuration.properties_file import Property

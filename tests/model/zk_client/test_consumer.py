@@ -6,9 +6,9 @@ import pytest
 from soak_cases import soak_after
 
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import run
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_client.rebalance import own_range

@@ -2,7 +2,7 @@
 
 from typing import Any, NamedTuple
 
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.procedures.steps import Action, Procedure, Step
 
 _MS = 1000

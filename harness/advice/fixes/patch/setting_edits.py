@@ -28,7 +28,7 @@ from fencepost.harness.cluster_files.described.slots import Slot
 from fencepost.harness.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.cluster_files.syntax.positions import position_of
 from fencepost.harness.runtime.text.name_lists import some
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, REPLICATION, TRANSACTIONS_MIN_ISR, UNCLEAN
 from fencepost.model.configuration.known import TOPIC_PROPERTIES, server_fields

@@ -33,8 +33,8 @@ from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
-from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import Operations, generate_workload, sent_as_configured
+from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.workload.clients import Operations, generate_workload, sent_as_configured
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape

@@ -10,9 +10,10 @@ After the faults, all members close, and each partition gets one more record. A 
 from collections.abc import Iterator
 
 from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER, committed_reads
-from fencepost.harness.simulation.share_workload import AUDITORS, WORKERS
-from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import PARTITIONS, TOPICS, Operations, partitions_of, topic_creations
+from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload.clients import Operations, partitions_of, topic_creations
+from fencepost.harness.simulation.workload.share_groups import AUDITORS, WORKERS
 from fencepost.histories.transaction_steps import Flush, Send
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED

@@ -15,11 +15,10 @@ Faults last from `times.faults_us` to `times.heal_us`; the final operations are 
 
 from collections.abc import Iterator
 
-from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import (
+from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload.clients import (
     GROUPS,
-    PARTITIONS,
-    TOPICS,
     Operations,
     late_writes,
     partitions_of,

@@ -12,16 +12,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from fencepost.harness.real.kafka.connection.codecs import installed_codecs
-from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import (
-    EXTRA_TOPICS,
-    GROUPS,
-    LATE_TOPIC,
-    PARTITIONS,
-    TOPICS,
-    Operations,
-    membership,
-)
+from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload.clients import GROUPS, LATE_TOPIC, Operations, membership
 from fencepost.histories.transaction_steps import Send
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig

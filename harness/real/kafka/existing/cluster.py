@@ -35,8 +35,8 @@ from fencepost.harness.real.kafka.schedule import random_kafka_schedule
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.system.deadlines import within
-from fencepost.harness.simulation.spec import RunSpec, config_of
-from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header

@@ -26,7 +26,7 @@ from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
 from fencepost.harness.real.kafka.observation.observer import MetadataObserver
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.harness.simulation.workload import TOPICS
+from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC

@@ -25,7 +25,7 @@ from fencepost.harness.real.run.redaction import public, secrets_in
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

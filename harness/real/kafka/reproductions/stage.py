@@ -22,7 +22,8 @@ from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
-from fencepost.harness.simulation.workload import PARTITIONS, TOPICS, partitions_of, topic_creations
+from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload.clients import partitions_of, topic_creations
 from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors

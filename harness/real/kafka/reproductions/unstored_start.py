@@ -9,7 +9,7 @@ In the control, the member accepts one earlier record, which stores the start of
 
 from fencepost.harness.real.kafka.clients.share_workload import drain, write
 from fencepost.harness.real.kafka.reproductions.stage import TOPIC, Stage
-from fencepost.harness.simulation.share_workload import SHARE_GROUPS
+from fencepost.harness.simulation.workload.share_groups import SHARE_GROUPS
 from fencepost.histories.workload import Op
 
 #: Kafka's default.

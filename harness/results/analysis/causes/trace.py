@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.scheduler import ARGS, INCARNATION, NODE, SEQUENCE, Scheduler, Timer

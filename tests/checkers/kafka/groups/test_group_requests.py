@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.event import Event
 
 FOLLOWS, TRUE, SPURIOUS = "GroupFollowsRequests", "GroupResponseIsTrue", "NoSpuriousMemberFencing"

@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.ownership import Ownership
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import ConsumerEvent
 

@@ -7,8 +7,8 @@ from checked_history import broken_rules, result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.promises.durability import Promises
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.zookeeper.learner import Learner
 
 

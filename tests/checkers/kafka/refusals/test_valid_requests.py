@@ -7,8 +7,8 @@ from checked_history import broken_rules
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import run
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
 from fencepost.histories.event import INFO, OK
 from fencepost.model.configuration.shape import Shape
 

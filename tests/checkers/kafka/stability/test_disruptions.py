@@ -8,8 +8,8 @@ from checked_history import broken_rules, result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 BROKER = {"broker_id": 1, "broker_epoch": 0, "incarnation_id": "i", "fenced": False}
 PARTITION = {

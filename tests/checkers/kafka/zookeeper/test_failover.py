@@ -5,8 +5,8 @@ from checked_history import broken_rules
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.zookeeper.failover import Failover
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 
 

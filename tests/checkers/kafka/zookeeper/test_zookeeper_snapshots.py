@@ -4,8 +4,8 @@ import pytest
 from checked_history import broken_rules
 
 from fencepost.checkers.kafka.zookeeper.snapshots import ZooKeeperSnapshots
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.zookeeper.storage import Storage
 
 

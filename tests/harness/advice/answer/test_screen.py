@@ -15,7 +15,7 @@ from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 from fencepost.harness.advice.results.rows import ROWS
 from fencepost.harness.advice.results.table import RowResult
-from fencepost.harness.simulation.release_defaults import release_of
+from fencepost.harness.simulation.spec.release_defaults import release_of
 
 
 @pytest.mark.parametrize(

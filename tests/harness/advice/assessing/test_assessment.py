@@ -44,8 +44,8 @@ from fencepost.harness.cluster_files.bitnami.versions import ChartOptions
 from fencepost.harness.cluster_files.described.placement import weak_partitions
 from fencepost.harness.cluster_files.described.topics import DescribedTopic, Partition
 from fencepost.harness.formats.yaml_tree import yaml_documents
-from fencepost.harness.simulation.release_defaults import release_of, with_release_defaults
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.release_defaults import release_of, with_release_defaults
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.shape import Shape

@@ -8,8 +8,8 @@ from advice_clusters import written
 
 from fencepost.harness.advice.failures.driver import Driver
 from fencepost.harness.advice.failures.pauses import pause_limits
-from fencepost.harness.simulation.release_defaults import release_of, with_release_defaults
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.release_defaults import release_of, with_release_defaults
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 ALL = "1@k1:9093,2@k2:9093,3@k3:9093"
 SAFE = "default.replication.factor=3\nmin.insync.replicas=2\nlog.dirs=/var/lib/kafka\n"

@@ -22,7 +22,7 @@ from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.simulator import Simulator, work
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.shape import Shape
 

@@ -2,8 +2,8 @@
 
 from fencepost.harness.advice.failures.stalls import measure_stalls
 from fencepost.harness.advice.wording.stall_words import stall_data, stall_lines
-from fencepost.harness.simulation.release_defaults import release_of
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.release_defaults import release_of
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 CONSUMERS = {"session.timeout.ms": "10000", "heartbeat.interval.ms": "1000", "max.poll.interval.ms": "20000"}
 

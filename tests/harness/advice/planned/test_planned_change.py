@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from cluster_forms import STATEFUL_SET
 
-from fencepost.harness.cli.commands.planned_advice import read_change
+from fencepost.harness.cli.commands.advise.planned import read_change
 from fencepost.harness.run_options.configuration_files import describe_cluster
 from fencepost.harness.run_options.given import SimulationOptions
 

@@ -23,7 +23,7 @@ from fencepost.harness.advice.failures.scripted_run import ScriptedRun
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, FailureOutcome, worse_of
 from fencepost.harness.advice.results.table import RowResult, verdict_of
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import run
+from fencepost.harness.verdict.run import run
 
 SUBJECT = AdviceSubject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
 SPEC = random_spec(SUBJECT, 1)

@@ -22,10 +22,10 @@ from fencepost.harness.application.client.jobs import describing_job
 from fencepost.harness.application.deployment import building
 from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.application.results import load
-from fencepost.harness.application.running.plan import Run
+from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.application.running.skipped_waits import why_not_skipped, with_skipped_waits
-from fencepost.harness.cli.commands.client import LIBRARIES
+from fencepost.harness.cli.commands.application.client import LIBRARIES
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 
 pytest.importorskip("aiokafka")
@@ -65,7 +65,7 @@ def plan_of(words: list[str], skips_waits: bool = True, **cluster: object):
 
 def result_of(library: str, *faults: object, seed: int = 2, skips_waits: bool = True, **cluster: object):
     plan = plan_of(shipped_driver(library, None), skips_waits, **cluster)
-    result = plan.run(Run("test", seed, planned_faults(faults)), NO_PROGRESS)
+    result = plan.run(RunCase("test", seed, planned_faults(faults)), NO_PROGRESS)
     plan.store(result, "test")
     return result
 
@@ -180,7 +180,7 @@ def test_an_example_driver_builds_as_its_page_says(
 
 def assert_renews_its_tokens(words: list[str]) -> None:
     plan = plan_of(words, oauth=True, token_lifetime="8s")
-    result = replace(plan, roles=[Role.PRODUCER]).run(Run(NO_FAULTS, 1), NO_PROGRESS)
+    result = replace(plan, roles=[Role.PRODUCER]).run(RunCase(NO_FAULTS, 1), NO_PROGRESS)
     assert result.verdict == "valid", result.words()
     expiries_us = [event.time_us + event.left_us for event in result.events if event.f == "app-login"]
     assert max(expiries_us) - min(expiries_us) > 4_000_000

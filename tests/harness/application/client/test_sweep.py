@@ -17,7 +17,7 @@ from fencepost.harness.application.client.jobs import jobs_of
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.target import RoleTarget
 from fencepost.harness.application.sweep.cases import SweepCase
-from fencepost.harness.cli.commands import client
+from fencepost.harness.cli.commands.application import client
 
 pytest.importorskip("aiokafka")
 

@@ -13,7 +13,7 @@ from command_line import in_process
 from real_sandbox import why_not
 
 from fencepost.harness.application.real_brokers.batch_names import BatchNames
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded, placed
 from fencepost.harness.wire.codec.reader import Reader

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.harness.cli.commands.campaign_output import broken_rules, headline, progress_callback
-from fencepost.harness.cli.commands.campaign_page import store_page
+from fencepost.harness.cli.commands.campaign.output import broken_rules, headline, progress_callback
+from fencepost.harness.cli.commands.campaign.page import store_page
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.violations.reported import ReportedViolation
@@ -14,7 +14,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.search.summary import store_campaign
 from fencepost.harness.simulation.plugins.plugin import load_plugins
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 FIRST = ReportedViolation("MetadataMatchesRecords", "", "an entry is wrong", 1)
 SOUGHT = ReportedViolation("StateMachineDeterminism", "", "two images differ", 2)

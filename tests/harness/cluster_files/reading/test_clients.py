@@ -4,7 +4,7 @@ import pytest
 from cluster_forms import SECRET, has_note, refusal, writer
 from command_line import spec_of
 
-from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 

@@ -6,7 +6,7 @@ from command_line import spec_of
 
 from fencepost.harness.cluster_files.described.placement import weak_lines, weak_partitions
 from fencepost.harness.cluster_files.described.topics import DescribedTopic, Partition, weakest, with_topic
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 MINIMUM, UNCLEAN = "min.insync.replicas", "unclean.leader.election.enable"
 OFFSETS = (

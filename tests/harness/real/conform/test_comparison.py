@@ -9,7 +9,7 @@ import pytest
 from fencepost.harness.real.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, ModelComparison, compare
 from fencepost.harness.real.conform.facts import ObservedBehaviour, answer_of, facts
 from fencepost.harness.real.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.store import RunWriter

@@ -10,8 +10,8 @@ import pytest
 from steady_workload import example_spec, with_steady_workload
 
 from fencepost.harness.results.analysis.outages.measurement import outages
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.modes import MODES
 from tests.support.served import served_in_outages
 

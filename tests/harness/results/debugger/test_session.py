@@ -24,10 +24,10 @@ from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger import terminal
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.results.runs import run as runs
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.verdict import run as runs
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import OBSERVATIONS

@@ -12,12 +12,12 @@ from documents import words
 
 from fencepost.harness.results.runs.node_metadata import differing_entries, overlap
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run import run
 from fencepost.harness.results.runs.run_report import report, store_run
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.verdict.run import run
 from fencepost.model.bugs.catalogue import all_bugs
 
 

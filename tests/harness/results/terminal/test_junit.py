@@ -10,13 +10,13 @@ from command_line import Command, in_process
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
-from fencepost.harness.cli.commands.campaign_export import junit_cases
+from fencepost.harness.cli.commands.campaign.export import junit_cases
 from fencepost.harness.results.terminal.junit import JunitCase, case_of, write_junit
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 
 @pytest.fixture

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 from locations import ROOT
 
-from fencepost.harness.simulation.operations.reading import read_workload
 from fencepost.harness.simulation.schedules.schedule_file import check_field_names, read_schedule, with_own_workload
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.spec.operations.reading import read_workload
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import schedule_from_data
 

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
-from fencepost.harness.cli.commands.runs import run
+from fencepost.harness.cli.commands.runs.run import run
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
-from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.generated_cluster import GENERATED
-from fencepost.harness.simulation.spec import GENERATED_DURATION_US
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED
+from fencepost.harness.simulation.spec.spec import GENERATED_DURATION_US
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 
 from fencepost import RunSpec, Shape
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault, Trigger

@@ -4,7 +4,7 @@ import pytest
 from group_runs import group_run, member
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.execution.execution import Execution
 
 NEW, AUTO_COMMIT = {"group.protocol": "consumer"}, {"enable.auto.commit": "true"}
 STRATEGY = "partition.assignment.strategy"

@@ -25,7 +25,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.report.lanes import partition_lanes
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.workload import Op

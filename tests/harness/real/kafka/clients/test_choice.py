@@ -3,14 +3,14 @@
 import pytest
 from click.testing import CliRunner
 
-from fencepost.harness.cli.commands.real_kafka import kafka
+from fencepost.harness.cli.commands.real.kafka import kafka
 from fencepost.harness.real.kafka.clients.choice import choose_clients
 from fencepost.harness.real.kafka.clients.librdkafka.library import consumer_settings, producer_settings
 from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.reproductions.target import REPRODUCTIONS
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.transaction_steps import Send
 from fencepost.model.configuration.modelled import ClientConfig

@@ -1,8 +1,9 @@
 """The workload of real clients."""
 
 from fencepost.harness.real.kafka.clients.workload import for_real_clients, renamed
-from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import TOPICS, generate_workload, partitions_of
+from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import generate_workload, partitions_of
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape

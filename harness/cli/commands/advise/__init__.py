@@ -1,0 +1,1 @@
+"""`fencepost advise` and its output."""

@@ -1,0 +1,1 @@
+"""`fencepost bugs` and its output."""

@@ -1,0 +1,1 @@
+"""`fencepost campaign` and `soak`, and the output of every campaign."""

@@ -1,0 +1,243 @@
+"""`fencepost campaign`: run many seeds, or a sweep, and group the failures by rule.
+
+A campaign simulates one run for each seed, in parallel, and then shrinks the first failure of each rule. All seeds
+share one spec, the description of a run that the options give; its `faults` are None unless --schedule lists them.
+`exec` and `real` run their campaigns through `campaign_config` and `run_with_progress` too.
+
+To *shrink* is to remove faults and operations for as long as the run still fails. Options that several commands have
+are defined once, in `shared`: `declared` adds them as they are, and `.here` adapts the help or the default to this
+command. `unset` is the help's text for what happens without the option. Times in `options` are microseconds.
+
+The imports are late, so that `--help` is fast.
+"""
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    pools,
+)
+from fencepost.harness.cli.values import FLAG, Text
+from fencepost.harness.run_options.given import SearchOptions, SimulationOptions, reads
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
+
+if TYPE_CHECKING:
+    from fencepost.harness.run_options.run_spec import RunOptions
+    from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
+    from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
+
+_SEEDS = 120
+
+
+class CampaignOptions(SearchOptions, SimulationOptions):
+    first: int = 0
+    branches: int | None = None
+    guide: str | None = None
+    sweep: bool = False
+    accept: tuple[str, ...] = ()
+
+
+@click.command(
+    cls=GroupedCommand,
+    first=("mode", "runs", "bug", "until-failure"),
+    short_help="Run many seeds in parallel; group failures by rule.",
+)
+@shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
+@shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
+@shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
+@Option("--sweep", FLAG, "Try every single fault at every step of each failover, instead of random seeds.")
+@Option(
+    "--accept",
+    Text("ID"),
+    "With --as-released, do not count the runs that fail only because of this flaw. `known` accepts all.",
+    multiple=True,
+)
+@shared.BRANCHES.here(unset="0")
+@declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
+@declared(shared.RESUME, *shared.SIMULATED_RUN)
+@reads(CampaignOptions)
+def campaign(options: CampaignOptions) -> int:
+    """Run many seeds in parallel, and group the failures by the rule that they broke.
+
+    \b
+    fencepost campaign --runs 15
+    fencepost campaign --bug KAFKA-1211 --until-failure
+    fencepost campaign --sweep --mode zk
+    fencepost campaign --as-released --kafka-version 4.4 --accept known
+    """
+    from fencepost.harness.cli.commands.campaign import export as campaign_export
+    from fencepost.harness.cli.commands.campaign import output as campaign_output
+    from fencepost.harness.cli.commands.campaign import page as campaign_page
+    from fencepost.harness.cli.commands.common import shrink_output
+    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import write_junit
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.runtime.signals import interruptible
+    from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.search.shrinking.acceptance import accepted_flaws
+    from fencepost.model.bugs.catalogue import all_entries
+
+    run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
+    config = campaign_config(
+        subject,
+        seeds,
+        options,
+        # The rules that must catch the bugs of --bug.
+        sought=tuple(dict.fromkeys(rule for bug in run_options.spec.bugs for rule in all_entries()[bug].rules)),
+        # The user's settings that are not simulated, and those of them that could change the verdict.
+        not_modelled=tuple(run_options.not_modelled),
+        may_decide=run_options.may_decide,
+        accepted=accepted_flaws(options.accept, run_options.spec),
+    )
+    # A description of the simulated cluster, for the notes of the JUnit report.
+    cluster = cluster_under_test(run_options.spec)
+    done = run_with_progress(config, options)
+    shrunk = {}
+    try:
+        if options.shrinks and not done.interrupted:
+            with interruptible(), ProgressDisplay() as watch:
+                show = shrink_output.progress_callback(watch)
+                shrunk = shrink_failures(done, options.budget / 1e6, show, config.jobs)
+    finally:  # whatever becomes of the shrinking, the verdict is printed
+        campaign_page.store_page(done, shrink_output.failures_of(shrunk), run_options.caveats)
+        if options.as_json:
+            campaign_export.print_json(done, shrunk)
+        else:
+            campaign_output.print_campaign(
+                done, options.verbose, run_options.caveats, shrunk, run_options.has_written_faults
+            )
+    # `unstored` says why a run could not be written to disk.
+    output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
+    minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
+    write_junit(
+        options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster))
+    )
+    return EXIT_CODES[done.verdict]
+
+
+def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+    """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
+    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.search.branching.rarity import default_plain_seeds
+    from fencepost.harness.search.simulated_seeds import SimulatedSeeds
+
+    # The spec of the first seed, with notes and caveats for the user about the settings that were given.
+    run_options = build_spec(options.first, options, is_campaign=True)
+    # A branch is a copy of a seed's run that goes on with further faults.
+    branches = shared.branches_asked(options.branches, options.guide)
+    if branches and run_options.spec.faults is not None:
+        option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
+        raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
+    seeds = options.runs or (None if options.time_limit else _SEEDS)
+    is_breadth_first = branches and options.branches is None
+    plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
+    return run_options, SimulatedSeeds(run_options.spec, branches, plain_seeds), seeds
+
+
+def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+    """Return the same as `_seeds` for --sweep, after tracing the failovers."""
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.search.sweep.subject import FailoverSweep
+    from fencepost.nemesis.generators.selection import ALL
+
+    for flag, value in (("--runs", options.runs), ("--branches", options.branches), ("--guide", options.guide)):
+        if value:
+            raise InputError(
+                f"{flag}: a sweep has its own cases; leave it out, and shorten the sweep with --time-limit"
+            )
+    # A scenario keeps its own workload, and a stored run its own seed unless another is given.
+    run_options = build_spec(options.first, replace(options, faults=ALL), has_seed=False)
+    spec = replace(run_options.spec, seed=options.first or run_options.spec.seed)
+    with ProgressDisplay() as watch:
+        watch.begin("tracing the failovers")
+        sweep = FailoverSweep(spec, options.faults)
+    return run_options._replace(spec=replace(spec, draws_cluster=False)), sweep, 0
+
+
+def campaign_config(
+    tested: "SystemUnderTest", seeds: int | None, options: SearchOptions, **more: Any
+) -> "CampaignConfig":
+    """Return the campaign that the shared options describe.
+
+    seeds: None for as many as fit.
+    Raises InputError.
+    """
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.search.results import UNLIMITED, CampaignConfig
+
+    if options.time_limit == 0:
+        raise InputError("--time-limit 0: no seed fits; give a time such as 10m")
+    check_store(options.store)
+    limit_s = options.time_limit and options.time_limit / 1_000_000
+    return CampaignConfig(
+        tested,
+        seeds=UNLIMITED if seeds is None else seeds,
+        time_limit_s=limit_s,
+        first=options.first or 0,
+        jobs=options.jobs,
+        store=options.store,
+        until_failure=options.until_failure,
+        keep=options.keep,
+        **more,
+    )
+
+
+def run_with_progress(
+    config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
+) -> "Campaign":
+    """Run a campaign as --dask and --resume say.
+
+    Raises FencepostError if a campaign over seeds ends before its first result.
+    is_here: the cases run in this process. They show their own progress, and remove the old --junit.
+    room: decides how many run at once. The user has not asked for that, so each failure must recur alone.
+    """
+    from fencepost.harness.cli.commands.campaign.output import progress_callback
+    from fencepost.harness.results.terminal.junit import remove_junit
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.runtime.pool import Pool, ThisProcess
+    from fencepost.harness.search.campaign import run_campaign
+
+    with pools(options.dask, config.jobs) as make_pool, ProgressDisplay(hidden=is_here) as watch:
+        # An old report must not pass for the result of this campaign.
+        remove_junit(None if is_here else options.junit)
+        show = progress_callback(watch, "campaign", config)
+        if room is not None:
+            make_pool = partial(Pool, room=room)
+        done = run_campaign(
+            config,
+            show,
+            make_pool=ThisProcess if is_here else make_pool,
+            resume=options.resume,
+            on_round=show,
+            confirms_alone=room is not None,
+        )
+    if not done.done and config.subject.about.has_summary:
+        raise FencepostError("interrupted before the first seed was done")
+    if options.resume and not done.resumed:
+        same, what = ("", "seeds") if config.is_simulation else (", these files", "cases")
+        remark(
+            f"--resume: {config.store} had no interrupted campaign with these options{same} and this version of "
+            f"Fencepost, so all {what} were run"
+        )
+    return done
+
+
+def run_cases(
+    subject: "SystemUnderTest", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
+) -> "Campaign":
+    """Run a campaign that has only named cases. Raises InputError, unless a case has failed before that."""
+    options = replace(options, first=1, dask=None)
+    done = run_with_progress(campaign_config(subject, 0, options), options, is_here=is_here, room=room)
+    if isinstance(done.error, InputError) and not done.count("invalid"):
+        raise done.error
+    return done

@@ -1,0 +1,1 @@
+"""`fencepost check` and its output."""

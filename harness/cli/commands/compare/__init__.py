@@ -1,0 +1,1 @@
+"""`fencepost compare` and its output."""

@@ -1,0 +1,1 @@
+"""`fencepost real` and `conform`: the commands for real servers, and their output."""

@@ -1,0 +1,328 @@
+"""`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one.
+
+The options choose one of three targets: brokers that are started here (`_managed`), a cluster that runs already
+(`_existing`, with `--bootstrap-server`), or the scripted reproduction of a flaw (`--flaw`). The first two are returned
+as a function that makes the target, because a campaign makes a new one for each run, in another process.
+"""
+
+import os
+import re
+from dataclasses import replace
+from functools import partial
+from itertools import pairwise
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.real.command import (
+    COMMANDS,
+    REAL_CAMPAIGN,
+    REAL_RUN,
+    request_of,
+    require_packages,
+    run_and_report,
+    stored_setup,
+)
+from fencepost.harness.cli.help import GroupedCommand
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    refuse,
+)
+from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
+from fencepost.harness.run_options.given import ClusterOptions, SearchOptions, WorkloadOptions, reads
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
+
+if TYPE_CHECKING:
+    from fencepost.harness.real.kafka.clients.choice import ClientChoice
+    from fencepost.harness.real.run.lifecycle import RealTarget
+    from fencepost.harness.run_options.configuration_files import Configuration
+
+#: The default release for each mode.
+_RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
+_FLAWS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start", "counted-twice")
+#: The only options that --flaw takes.
+_OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
+#: The options for a cluster that Fencepost starts.
+_MANAGED = (
+    shared.STEADY_MODE,
+    *shared.QUORUM,
+    shared.BROKERS,
+    *shared.BROKER_SETTINGS,
+    Option(
+        "--kafka-version",
+        Text("VERSION"),
+        "The release, from Maven Central.",
+        "{kraft}; on ZooKeeper {zk}".format(**_RELEASES),
+    ),
+    Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
+    Option(
+        "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
+    ),
+)
+#: The default fault period of an upgrade is this long for each restart, and twice more.
+_UPGRADE_STEP_US = 30_000_000
+
+
+class _KafkaCommand(GroupedCommand):
+    """A command that also takes two earlier spellings.
+
+    `--resume COMMAND` means `--unpause`, since the flag `--resume` has no value. `--scenario FLAW` means `--flaw`.
+    """
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        for position, (word, following) in enumerate(pairwise([*args, "-"])):
+            if word.startswith("--resume=") or (word == "--resume" and not following.startswith("-")):
+                args[position] = word.replace("--resume", "--unpause", 1)
+            option, _, value = word.partition("=")
+            if option == "--scenario" and (value or following) in _FLAWS:
+                args[position] = word.replace("--scenario", "--flaw", 1)
+        return super().parse_args(ctx, args)
+
+
+class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
+    upgrade_to: str | None = None
+    rate: int
+    scenario: str | None = None
+    control: bool
+    kill: str | None = None
+    stop: str | None = None
+    start: str | None = None
+    pause: str | None = None
+    unpause: str | None = None
+
+
+@click.command(
+    cls=_KafkaCommand,
+    first=("kafka-version", "combined", "duration", "faults"),
+    short_help="Test a Kafka cluster.",
+)
+@declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
+@Option("--rate", IntRange(0, 100), "Writes and reads per second, beside the random operations.", default=100)
+@declared(*shared.CLIENT_SETTINGS)
+@Option(
+    "--flaw scenario",  # stored runs have it under this name
+    Choice(_FLAWS),
+    "Reproduce a flaw of Kafka, with its own cluster, clients and faults.",
+)
+@Option("--control", FLAG, "Run the reproduction without the step that causes the flaw.")
+@shared.BOOTSTRAP_SERVER.here("The run touches only its own topics, groups and ACLs, and removes them.")
+@shared.COMMAND_CONFIG
+@Option("--kill", Text("COMMAND"), "Your command that kills one of its brokers, such as 'docker kill kafka-{node}'.")
+@Option("--stop", Text("COMMAND"), "Your command that shuts a broker down gracefully.")
+@Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
+@Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
+@Option("--unpause", Text("COMMAND"), "Your command that resumes a paused broker.")
+@declared(*REAL_RUN, *REAL_CAMPAIGN)
+@reads(RealKafkaOptions)
+def kafka(options: RealKafkaOptions) -> int:
+    """Test a real Kafka cluster under faults.
+
+    \b
+    fencepost real kafka --duration 2m
+    fencepost real kafka --runs 10 --until-failure
+    fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
+    fencepost real kafka --workload transactions
+    fencepost real kafka --mode zk --faults kill,isolate
+    fencepost real kafka --bootstrap-server localhost:9092
+
+    Acknowledged records must survive, in one order. Commits, settings and topics must survive, too. After the faults,
+    all clients must be served again.
+    """
+    require_packages("kafka-python", "kio", "kazoo")
+    if options.scenario is not None:
+        return _reproduce(options.scenario, options)
+    refuse(["control"], "use it with --flaw")
+    is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
+    if not is_campaign:
+        refuse([option.name for option in REAL_CAMPAIGN], "use it with --runs or --time-limit")
+    if options.bootstrap_server is None:
+        make_target, duration_us = _managed(options)
+        options = replace(options, duration=duration_us)
+    else:
+        make_target = _existing(options, options.bootstrap_server)
+    if not is_campaign:
+        return run_and_report(make_target(), options)
+    from fencepost.harness.cli.commands.real.campaign import run_and_print
+
+    return run_and_print(make_target, request_of(options), options, starts_servers=options.bootstrap_server is None)
+
+
+def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
+    """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
+    from fencepost.harness.real.java.class_paths import release_of
+    from fencepost.harness.real.kafka.connection.codecs import require_codec
+    from fencepost.harness.real.kafka.managed.target import KafkaTarget
+    from fencepost.harness.run_options.configuration_files import (
+        describe_cluster,
+        mode_of,
+        read_configuration,
+        shape_of,
+    )
+    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
+
+    refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
+    description, schedule = describe_cluster(options), options.schedule
+    options = replace(options, mode=_mode_of_release(options))
+    mode = mode_of(options, description, given_schedule(schedule) if schedule else None)
+    if mode not in _RELEASES:
+        raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
+    release = options.kafka_version or _RELEASES[mode]
+    given = read_configuration(replace(options, kafka_version=release), description, mode)
+    if description.topics:
+        raise InputError(f"{description.topics[0].origin}: a real run has its own topics; use --topic-config")
+    shape = replace(shape_of(options, mode, given, options.clients), own_broker_ids=(), own_controller_ids=())
+    producer, choice = _clients(options, given)
+    own = {name: item.value for name, item in given.cluster.given.items.items()}  # the user's broker settings
+    topics = {name: item.value for name, item in given.topics.items.items()}
+    require_codec(own.get("compression.type"), "--server-properties")
+    class_path = class_path_for(options, mode)
+    choice.check_release(release_of(class_path))
+    setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
+    upgrade = options.upgrade_to and _upgrade(options.upgrade_to, mode, class_path)
+    if upgrade and schedule is None and options.duration is None:
+        # On ZooKeeper each broker restarts twice: for the new code, and for the new inter.broker.protocol.version.
+        restarts = 2 * shape.brokers if mode == "zk" else len({*shape.broker_ids(), *shape.controller_ids()})
+        options = replace(options, duration=(restarts + 2) * _UPGRADE_STEP_US)
+    make_target = partial(
+        KafkaTarget,
+        upgrade=upgrade,
+        mode=mode,
+        shape=shape,
+        class_path=class_path,
+        own=own,
+        topic_config=topics,
+        producer=producer,
+        per_second=options.rate,
+        setup=setup,
+        choice=choice,
+    )
+    return make_target, options.duration
+
+
+def _upgrade(given: str, mode: Mode, class_path: str) -> str:
+    """Return the class path for --upgrade-to. Raises InputError if Kafka does not support that upgrade."""
+    from fencepost.harness.real.java.class_paths import class_path_in, release_of
+    from fencepost.harness.real.java.distributions import kafka_class_path
+    from fencepost.harness.real.kafka.managed.upgrade_paths import why_unsupported
+
+    built = class_path_in(Path(given)) if Path(given).is_dir() else None
+    if built is None and not re.fullmatch(r"\d+\.\d+\.\d[\w.-]*", given):
+        raise InputError(f"--upgrade-to {given}: neither a release such as {_RELEASES[mode]}, nor a folder")
+    if why := why_unsupported(mode, release_of(class_path), given if built is None else release_of(built)):
+        raise InputError(f"--upgrade-to {given}: {why}")
+    if (upgrade := built or kafka_class_path(version=given)) == class_path:
+        raise InputError(f"--upgrade-to {given}: the cluster begins with that; name the older one with --kafka-version")
+    return upgrade
+
+
+def _mode_of_release(options: RealKafkaOptions) -> Mode | None:
+    """Return --mode, or ZooKeeper mode for a release whose KRaft is missing or a preview. Raises InputError."""
+    from fencepost.harness.real.java.class_paths import class_path_in, is_before, release_of
+
+    home = options.kafka_home or os.environ.get("KAFKA_HOME")
+    release = options.kafka_version or ""
+    if not release and home and Path(home).is_dir():
+        release = release_of(class_path_in(Path(home)))
+    mode = options.mode
+    if is_before(release, "2.4"):
+        raise InputError(f"Kafka {release} is too old; use 2.4.0 or later")
+    return mode or ("zk" if is_before(release, "3.3") else None)
+
+
+def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]":
+    from fencepost.harness.cluster_files.described.description import Description
+    from fencepost.harness.real.kafka.connection.bootstrap import addresses
+    from fencepost.harness.run_options.configuration_files import read_configuration
+
+    refuse([option.name for option in _MANAGED], "cannot be used with --bootstrap-server, which starts no servers")
+    refuse(["jobs"], "cannot be used with --bootstrap-server, because the faults of one run would hit the others")
+    producer, choice = _clients(options, read_configuration(options, Description(), "kraft"))
+    servers, clients, rate = addresses(bootstrap_server), options.clients, options.rate
+    return partial(
+        _existing_target,
+        bootstrap=servers,
+        command_config=options.command_config,
+        commands={name: line for name in COMMANDS if (line := getattr(options, name)) is not None},
+        clients=clients,
+        producer=producer,
+        per_second=rate,
+        setup=stored_setup(),
+        choice=choice,
+    )
+
+
+def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "RealTarget":
+    """Build the target for an existing cluster. The run's own process does this, as security settings do not pickle."""
+    from fencepost.harness.cluster_files.reading.command_config import read_command_config
+    from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
+    from fencepost.harness.real.kafka.existing.commands import Commands
+
+    own = Commands(commands)
+    security = {} if command_config is None else read_command_config(command_config)
+    return ExistingTarget(security=security, commands=own, **others)
+
+
+def _reproduce(name: str, options: RealKafkaOptions) -> int:
+    from fencepost.harness.real.kafka.clients.choice import require_librdkafka
+
+    refuse(
+        vars(options).keys() - _OF_FLAWS,
+        "cannot be used with --flaw, which has its own cluster, clients and faults",
+    )
+    require_librdkafka()
+    from fencepost.harness.real.kafka.reproductions.target import LIMIT_US, ReproductionTarget
+
+    target = ReproductionTarget(name, options.control, class_path_for(options, "kraft"), stored_setup())
+    return run_and_report(target, replace(options, duration=LIMIT_US))
+
+
+def _with_patch(version: str) -> str:
+    """Complete a release such as 4.1, which is how the simulated cluster names it."""
+    if not re.fullmatch(r"\d+\.\d+", version):
+        return version
+    return next((release for release in _RELEASES.values() if release.startswith(f"{version}.")), f"{version}.0")
+
+
+def class_path_for(options: ClusterOptions, mode: Mode) -> str:
+    """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
+    from fencepost.harness.real.java.class_paths import is_before, release_of
+    from fencepost.harness.real.java.distributions import kafka_class_path
+
+    if None not in (options.kafka_version, options.kafka_home):
+        raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
+    unpacked = options.kafka_home or os.environ.get("KAFKA_HOME")
+    version = options.kafka_version or (None if unpacked else _RELEASES[mode])
+    release = release_of(class_path := kafka_class_path(options.kafka_home, version and _with_patch(version)))
+    if mode == "zk" and not is_before(release, "4"):
+        raise InputError(f"--mode zk: Kafka {release} cannot run on ZooKeeper; use 3.9 or older")
+    if mode == "kraft" and is_before(release, "2.8"):
+        raise InputError(f"Kafka {release} runs only on ZooKeeper; use --mode zk")
+    return class_path
+
+
+def _clients(options: RealKafkaOptions, given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":
+    """Return the producers' settings, and the workload with the consumers' settings. Raises InputError."""
+    from fencepost.harness.real.kafka.clients.choice import choose_clients, choose_share_clients
+    from fencepost.harness.real.kafka.connection.codecs import require_codec
+    from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
+    from fencepost.harness.run_options.configuration_files import named
+
+    remark(*given.producers.remarks, *given.consumers.remarks)
+    if codec := given.producers.items.get("compression.type"):
+        require_codec(codec.value, codec.origin)
+    producer = {name: item.value for name, item in given.producers.items.items()}
+    typed = named("--consumer-property", options.consumer_property)
+    # An unsupported property of a file is dropped with a remark. One from the command line is passed on to be checked.
+    of_file = [item for item in given.consumers.items.values() if item not in typed]
+    if unused := [item.name for item in of_file if item.name not in SUPPORTED]:
+        remark(f"{options.consumer_properties}: real consumers do not use {', '.join(unused)}")
+    consumer = [*(item for item in of_file if item.name in SUPPORTED), *typed]
+    if options.workload_kind == "share":
+        return producer, choose_share_clients(options.clients, producer, consumer)
+    choice = choose_clients(options.workload_kind == "transactions", options.clients, producer, consumer)
+    return producer, replace(choice, is_tiered=options.workload_kind == "tiered")

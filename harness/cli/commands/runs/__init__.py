@@ -1,0 +1,1 @@
+"""The commands for one run: `run`, `replay`, `debug`, `report`, `shrink` and `serve`."""

@@ -1,0 +1,87 @@
+"""`fencepost replay` with other plugin code than the run was stored with: it shows whether the failure remains.
+
+That is how a fix is tried. The other code is another model, so the exit code is 0 only if the history is identical.
+"""
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.progress import ProgressDisplay
+from fencepost.harness.results.terminal.replay_output import replay_data
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import violations_in, violations_of
+from fencepost.harness.simulation.plugins.plugin import (
+    Plugin,
+    functions_in,
+    other_code,
+    plugin_options,
+    plugins_in,
+    waived_rules,
+)
+from fencepost.harness.verdict.explanation import explain
+from fencepost.harness.verdict.run import run
+from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.histories.user_rule import require_code
+
+#: With one of these gaps, a rule may have held only because it was not checked to the end.
+_CUT_SHORT = (GapKind.CRASH, GapKind.COMMAND_FAILED)
+
+
+def edits_since(run_directory: Path, plugins: Sequence[Plugin]) -> list[str]:
+    """Return a sentence on each plugin whose code the stored run did not have. Raises InputError."""
+    results = stored_results(run_directory)
+    if "application" in results:
+        raise InputError("--plugin: it is for simulated clients, and this is the run of an application; take it out")
+    return other_code(plugins_in(results), plugins)
+
+
+def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool, verbose: bool) -> int:
+    """Run and check the stored spec with these plugins, print what became of its failure, and return the exit code."""
+    edits, spec = edits_since(run_directory, plugins), stored_spec(run_directory).with_plugins(plugins)
+    require_code(spec.user_rules, str(run_directory))
+    with ProgressDisplay() as watch:
+        result = run(spec, watch=watch)
+        explain(result, watch=watch)
+        compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
+    stored_rules = {violation.rule for violation in violations_in(compared.results)}
+    remains, outcome = _outcome(stored_rules, result)
+    # An added rule can fail on an identical history, and must not end in exit code 0.
+    has_new_failure = any(violation.rule not in stored_rules for violation in violations_of(result.results))
+    exit_code = EXIT_CODES["unknown" if has_new_failure else compared.verdict]
+    if as_json:
+        output.print_json({**replay_data(compared), "failure_remains": remains, "with_plugins": report(result)})
+        return exit_code
+    screen = Screen(verbose=verbose)
+    screen.heading(f"{'; '.join(edits)}{outcome}", style="yellow", hang=2)
+    output.add_verdict(screen, report(result), shown_by="--verbose shows them")
+    history = "identical" if compared.difference is None else f"differs from event {compared.difference} on"
+    screen.listed("history", [history])
+    if remains is False:
+        screen.listed("note", ["other timing alone can hide a failure, so run a campaign too"])
+    if functions_in(plugins, "fault") or functions_in(plugins, "workload"):
+        screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
+    screen.command("store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins)}")
+    screen.show()
+    return exit_code
+
+
+def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, str]:
+    """Return whether a rule of the stored failure still breaks, or None if that is open, and the headline's end."""
+    rules = {violation.rule for violation in violations_of(result.results)}
+    if not stored_rules:
+        return None, ""
+    if rules & stored_rules:
+        return True, ": the failure remains"
+    if waived := stored_rules.intersection(waived_rules(result.spec.plugins)):
+        return None, f": the failure may remain, because the plugin waives {min(waived)}"
+    if any(gap.kind.reported in _CUT_SHORT or gap.kind is GapKind.NOT_DETERMINISTIC for gap in result.gaps):
+        return None, ": it is not known whether the failure remains"
+    return False, ": the failure is gone, but another rule breaks" if rules else ": the failure is gone"

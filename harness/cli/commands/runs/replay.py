@@ -1,0 +1,107 @@
+"""`fencepost replay`: run a stored run again, or show its cluster at one moment."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.runs.debug import open_session
+from fencepost.harness.cli.options import (
+    Option,
+    chosen_run,
+    declared,
+)
+from fencepost.harness.cli.values import FLAG, Name
+from fencepost.harness.run_options.given import (
+    VerdictOptions,
+    reads,
+)
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
+from fencepost.histories.text.durations import read_duration
+
+if TYPE_CHECKING:
+    pass
+
+
+RUN_APPLICATION = Option(
+    "--run-application runs_application",
+    FLAG,
+    "For a run in virtual time that somebody else has stored: run its command, which can do all that you can.",
+)
+
+
+class ReplayOptions(VerdictOptions):
+    run_dir: Path | None = None
+    at: str | None = None
+    interactive: bool
+    pdb: bool
+    runs_application: bool
+
+
+@click.command(short_help="Run a stored run again, and compare event by event.")
+@shared.RUN_DIR
+@shared.STORE_OF_RUN
+@Option(
+    "--at", Name("time", lambda _: ["violation"], "12.5s"), "Instead, show every node at this time, or `violation`."
+)
+@Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
+@Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
+@shared.PLUGIN
+@declared(RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@reads(ReplayOptions)
+def replay(options: ReplayOptions) -> int:
+    """Run a stored run (default: the latest) again, and give its verdict.
+
+    Exit code 0 means identical. Your program runs only after --virtual-time.
+    """
+    if options.pdb and (options.interactive or options.as_json):
+        raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")
+    if options.interactive and (options.at is not None or options.as_json):
+        raise InputError(
+            f"--interactive: cannot be used with {'--json' if options.as_json else '--at; use `goto` instead'}"
+        )
+    run_dir = chosen_run(options.run_dir, options.store)
+    if options.interactive:
+        return open_session(run_dir, options.plugins)
+    if options.plugins:
+        from fencepost.harness.cli.commands.runs.plugin_replay import edits_since, replay_edited
+
+        shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin")
+        if (edits := edits_since(run_dir, options.plugins)) and options.at is None:
+            return replay_edited(run_dir, options.plugins, options.as_json, options.verbose)
+        remark(*(f"{edit}; this is the state with the new code" for edit in edits))
+    from fencepost.harness.results.runs import replay as replays
+    from fencepost.harness.results.terminal import output, replay_output
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+
+    if options.pdb or options.runs_application or (options.at is None and replays.is_virtual(run_dir)):
+        from fencepost.harness.cli.commands.runs.virtual_runs import replay_application
+
+        code = replay_application(
+            run_dir, options.at, options.as_json, options.pdb, options.runs_application, options.verbose
+        )
+        if code is not None:
+            return code
+    if options.at is not None:
+        with ProgressDisplay() as watch:
+            moment = replays.moment(
+                run_dir,
+                options.at,
+                None if options.at == "violation" else read_duration(options.at),
+                watch,
+                options.plugins,
+            )
+        if options.as_json:
+            output.print_json(replay_output.moment_data(moment))
+        else:
+            replay_output.print_moment(moment)
+        return EXIT_VALID
+    with ProgressDisplay() as watch:
+        result = replays.replay(run_dir, watch, plugins=options.plugins)
+    if options.as_json:
+        output.print_json(replay_output.replay_data(result))
+    else:
+        replay_output.print_replay(result, options.verbose)
+    return EXIT_CODES[result.verdict]

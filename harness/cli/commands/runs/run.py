@@ -1,0 +1,101 @@
+"""`fencepost run`: simulate one cluster under one schedule of faults."""
+
+import time
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
+from fencepost.harness.cli.options import (
+    declared,
+    typed_command,
+)
+from fencepost.harness.run_options.given import (
+    DEFAULT_SEED,
+    SimulationOptions,
+    VerdictOptions,
+    reads,
+)
+from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
+
+if TYPE_CHECKING:
+    from fencepost.harness.run_options.run_spec import RunOptions
+
+
+@click.command(
+    cls=GroupedCommand,
+    first=("mode", "fault", "schedule", "bug"),
+    short_help="Simulate one cluster under one schedule of faults.",
+)
+@declared(shared.SEED, *shared.SIMULATED_RUN)
+@reads(SimulationOptions)
+def run(options: SimulationOptions) -> int:
+    """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run.
+
+    \b
+    fencepost run --seed 7
+    fencepost run --fault "pause active-controller for 20s"
+    fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
+    """
+    from fencepost.harness.run_options.run_spec import build_spec
+
+    seed = DEFAULT_SEED if options.seed is None else options.seed
+    run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
+    return run_and_print(run_options, options)
+
+
+def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
+    """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+    from fencepost.harness.results.analysis.fault_effects import fault_effects
+    from fencepost.harness.results.report.writing import report_failure
+    from fencepost.harness.results.runs import run_report
+    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.search.shrinking.attribution import name_flaws
+    from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
+    from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
+    from fencepost.harness.verdict import run as runs
+    from fencepost.harness.verdict.explanation import explain
+
+    spec, not_modelled = run_options.spec, run_options.not_modelled
+    check_store(options.store)
+    remove_junit(options.junit)
+    started = time.monotonic()
+    with ProgressDisplay() as watch:
+        result = runs.run(spec, watch=watch)
+        click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
+        explain(result, watch=watch)
+        name_flaws(result, watch=watch)
+    data = run_report.report(result, not_modelled) | {
+        "may_decide": run_options.may_decide,
+        "run_directory": None,
+        "unstored": None,
+    }
+    effects = fault_effects(result.header, result.events, result.spec.duration_us)
+    data["fault_effects"] = [effect._asdict() for effect in effects]
+    try:
+        data["run_directory"] = str(run_report.store_run(result, options.store, not_modelled))
+        data["replay"] = output.replay_line(data["run_directory"], plugins=spec.plugins)
+        data["unstored"] = report_failure(result, data)
+    except StoreError as error:
+        data["unstored"], data["replay"] = str(error), typed_command()
+    cluster = cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False))
+    if options.as_json:
+        output.print_json(data)
+    else:
+        shown = effects if run_options.has_written_faults else None
+        output.print_run(result, data, options.verbose, cluster, run_options.caveats, effects=shown)
+    output.warn_unstored([data["unstored"]])
+    notes = run_options.all_notes(cluster)
+    write_junit(
+        options.junit,
+        "run",
+        lambda: [case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)],
+    )
+    has_crashed = result.crash is not None and not result.crash.is_of_plugin
+    return EXIT_CRASH if has_crashed and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]

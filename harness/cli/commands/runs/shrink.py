@@ -1,0 +1,91 @@
+"""`fencepost shrink`: remove the faults and operations that a failure does not need."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from fencepost.harness.cli import completion
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.runs.replay import RUN_APPLICATION
+from fencepost.harness.cli.options import (
+    Option,
+    chosen_run,
+    declared,
+)
+from fencepost.harness.cli.values import Name
+from fencepost.harness.run_options.given import (
+    DEFAULT_STORE,
+    Options,
+    reads,
+)
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.histories.errors import EXIT_VALID
+
+if TYPE_CHECKING:
+    from fencepost.harness.simulation.plugins.plugin import Plugin
+
+
+class ShrinkOptions(Options):
+    run_dir: Path | None = None
+    rule: str | None = None
+    budget: int
+    jobs: int
+    store: Path | None = None
+    plugins: "tuple[Plugin, ...]"
+    runs_application: bool
+    verbose: bool
+    as_json: bool
+
+
+@click.command(short_help="Find the smallest run that still breaks the rule.")
+@shared.RUN_DIR
+@Option("--rule", Name("rule", completion.broken_rules, "WeakIsr"), "The rule to keep broken.", "the one explained")
+@shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
+@shared.JOBS
+@shared.STORE_OF_RUN.here(unset="beside the run", default=None)
+@declared(shared.PLUGIN, RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@reads(ShrinkOptions)
+def shrink(options: ShrinkOptions) -> int:
+    """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
+    from fencepost.harness.cli.commands.common import shrink_output
+    from fencepost.harness.results.runs.replay import is_virtual
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.search.shrinking import shrink_run
+
+    store = options.store
+    run_dir = chosen_run(options.run_dir, store or DEFAULT_STORE)
+    if store is None:
+        store = run_dir.resolve().parent
+        store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
+    check_store(store)
+    if is_virtual(run_dir):
+        from fencepost.harness.cli.commands.runs.virtual_runs import shrink_application
+
+        shared.refuse(["plugins"], "the run of an application cannot be shrunk with a plugin")
+        return shrink_application(
+            run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
+        )
+    shared.refuse(["runs_application"], "use it with a run in virtual time")
+    if options.plugins:
+        from fencepost.harness.cli.commands.runs.plugin_replay import edits_since
+
+        remark(*edits_since(run_dir, options.plugins))
+    with ProgressDisplay() as watch:
+        shrunk = shrink_run(
+            run_dir,
+            store,
+            options.rule,
+            options.budget / 1_000_000,
+            shrink_output.progress_callback(watch),
+            options.jobs,
+            options.plugins,
+        )
+    if options.as_json:
+        output.print_json(shrunk.to_data())
+    else:
+        shrink_output.print_shrunk(shrunk, options.verbose)
+    output.warn_unstored([shrunk.unstored])
+    return EXIT_VALID

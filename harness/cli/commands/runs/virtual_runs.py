@@ -1,0 +1,216 @@
+"""`replay` and `shrink` of a run in virtual time. Both run the application again, and say so first.
+
+In virtual time the user's program runs inside the simulation, so a run repeats exactly. Such a run stores its command
+line. To repeat it, that line is parsed again by its own command, which hands over the `ApplicationPlan` of its runs
+instead of running it.
+
+A stored command can do all that the user can. So it is run without asking only if this user has stored it on this
+machine.
+"""
+
+import contextlib
+import os
+import shlex
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from fencepost.checkers.kafka.application.header import ApplicationHeader
+from fencepost.harness.application.results import summary
+from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.plan import ApplicationPlan
+from fencepost.harness.application.shrinking.exact_shrinking import began_us
+from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
+from fencepost.harness.application.virtual.sources import is_description_hashed
+from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
+from fencepost.harness.application.virtual.supervisor import LeftDebugger
+from fencepost.harness.application.virtual.virtual_time import VirtualTime
+from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_data
+from fencepost.harness.results.runs import replay as replays
+from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.terminal import output, replay_output
+from fencepost.harness.results.terminal.progress import ProgressDisplay
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.violations.reported import violations_in
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.runtime.signals import interruptible
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN, EXIT_VALID, InputError
+from fencepost.histories.history import read_history
+from fencepost.histories.store import HISTORY, run_file
+from fencepost.histories.text.durations import read_duration, seconds
+
+#: The commands that run an application.
+_COMMANDS = ("exec", "client")
+_NO_COMMAND = "it has no command: it is of a test, of real time or of --no-records, or its command line held a secret"
+
+
+def replay_application(
+    run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool, verbose: bool
+) -> int | None:
+    """Run the application again, and return the exit code. Return None if only its recording may be replayed.
+
+    debugs: --pdb is given. may_run: --run-application is given.
+    """
+    if at is not None and not debugs:
+        raise InputError("--run-application: with --at, use it with --pdb")
+    command = _permitted(run_dir, may_run)
+    if isinstance(command, str):
+        if debugs or may_run:
+            raise InputError(command)
+        remark(f"{command}; only the recorded requests are replayed")
+        return None
+    if debugs:
+        time_us = _violation_us(run_dir) if at in (None, "violation") else read_duration(at or "")
+        return _with_plan(command, lambda plan, time: _debug(plan, time, command, time_us))
+    directory = run_dir.resolve()
+    return _with_plan(command, lambda plan, time: _compare(plan, time, command, directory, as_json, verbose))
+
+
+def shrink_application(
+    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
+) -> int:
+    """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
+    broken = [violation.rule for violation in violations_in(stored_results(run_dir))]
+    if not broken or rule not in (None, *broken):
+        raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
+    if isinstance(command := _permitted(run_dir, may_run), str):
+        raise InputError(command)
+    directory, store = str(run_dir.resolve()), store.resolve()
+
+    def shrink(plan: ApplicationPlan, _: VirtualTime) -> int:
+        plan = replace(plan, deployment=replace(plan.deployment, store=store))
+        failure = Attempt(plan, command.run._replace(is_quiet=True), rule or broken[0], repeats=directory)
+        with ProgressDisplay() as watch:
+            reduced = reduce_failure(failure, budget_us / 1_000_000, True, watch)
+        if as_json:
+            output.print_json(reduced.to_data())
+        else:
+            screen, data = Screen(verbose=verbose), shrunk_data(reduced, None)
+            if data is not None and reduced.returned:
+                summary.add_result(screen, data)
+            add_reduced(screen, reduced)
+            output.add_commands(screen, output.replay_line(str(reduced.run_directory)), reduced.run_directory, True)
+            screen.show()
+        return EXIT_VALID if reduced.returned else EXIT_UNKNOWN
+
+    return _with_plan(command, shrink)
+
+
+def _permitted(run_dir: Path, may_run: bool) -> StoredCommand | str:
+    """Return the stored command, or why it is not run.
+
+    A command that somebody else stored runs in the current directory.
+    """
+    if (stored := read_command(run_dir)) is None:
+        return f"{run_dir}: {_NO_COMMAND}"
+    command, is_own = stored
+    if not (is_own or may_run):
+        return (
+            f"{run_dir}: you have not stored this run on this machine, so its command needs --run-application: "
+            f"{_line(command)}"
+        )
+    return command if is_own and os.path.isdir(command.directory) else command._replace(directory=os.getcwd())
+
+
+def _line(command: StoredCommand) -> str:
+    return shlex.join(["fencepost", *command.arguments])
+
+
+def _with_plan(command: StoredCommand, use: Callable[[ApplicationPlan, VirtualTime], int]) -> int:
+    """Parse the stored command line into its plan, and pass that plan to `use` instead of running it."""
+
+    def take(plan: ApplicationPlan) -> int:
+        if not isinstance(time := plan.time, VirtualTime):
+            raise InputError("the stored command does not run in virtual time")
+        time.prepared, time.arguments = command.prepared, command.arguments
+        with interruptible():
+            return use(plan, time)
+
+    (name, *arguments), root = command.arguments, click.get_current_context().find_root()
+    assert isinstance(root.command, click.Group)
+    if name not in _COMMANDS or (stored := root.command.get_command(root, name)) is None:
+        raise InputError(f"the stored command is `fencepost {name:.40}`, which runs no application")
+    place = "" if command.directory == os.getcwd() else f" in {command.directory}"
+    remark(f"running seed {command.run.seed} again{place}: {_line(command)}")
+    with contextlib.chdir(command.directory), stored.make_context(name, arguments, root, obj=take) as context:
+        return int(stored.invoke(context))
+
+
+def _compare(
+    plan: ApplicationPlan, time: VirtualTime, command: StoredCommand, run_dir: Path, as_json: bool, verbose: bool
+) -> int:
+    """Run the application again, compare its history with the stored one, and return the exit code.
+
+    The same history is `valid`. Another one is `unknown` if the code of the application or of Fencepost has changed
+    since. Otherwise it is `invalid`: the run is not deterministic.
+    """
+    with ProgressDisplay() as watch:
+        result = plan.run(command.run._replace(is_quiet=True), watch)
+        compared = replays.replay(run_dir, watch, result.run)
+        where = time.difference(run_dir, result)
+    code = _compare_code(time, command, compared.model)
+    is_explained = code != replays.SAME or compared.model != replays.SAME
+    if where is None:
+        verdict = "valid"
+    elif is_explained:
+        verdict = "unknown"
+    else:
+        verdict = "invalid"
+    if as_json:
+        again: dict[str, Any] = {name: result.report[name] for name in ("verdict", "violations", "gaps")}
+        again |= {"difference": where, "code": code}
+        own = {"verdict": verdict, "identical": where is None, "application": again}
+        output.print_json(replay_output.replay_data(compared) | own)
+        return EXIT_CODES[verdict]
+    screen = Screen(verbose=verbose)
+    if where is None:
+        replay_output.add_comparison(screen, compared)
+    else:
+        screen.heading(("different", "bold red"), f"  {where}", hang=11)
+        has = "has" if code == replays.CHANGED else "may have"
+        causes = [] if code == replays.SAME else [f"the application's code {has} changed since this run was stored"]
+        screen.listed("note", [*causes, *filter(None, [replays.SINCE.get(compared.model)])])
+    screen.listed("program", ["ran again, as it is now; this is its verdict:"])
+    _show(screen, result)
+    return EXIT_CODES[verdict]
+
+
+def _compare_code(time: VirtualTime, command: StoredCommand, model: str) -> str:
+    """Return whether the application's code is the `same` as in the stored run, has `changed`, or that is `unknown`."""
+    if time.sources.digest == command.sources:
+        return replays.SAME
+    # Another release may describe the same services differently.
+    is_in_doubt = model != replays.SAME and is_description_hashed(time.deployment)
+    return replays.UNKNOWN_MODEL if is_in_doubt else replays.CHANGED
+
+
+def _show(screen: Screen, result: ApplicationResult) -> None:
+    result.add_rows(screen)
+    summary.add_stored(screen, result.report)
+    screen.show()
+
+
+def _debug(plan: ApplicationPlan, time: VirtualTime, command: StoredCommand, time_us: int) -> int:
+    """Run the application again, and enter pdb in its own code once the virtual time `time_us` is reached."""
+    time.debug_us = time_us
+    try:
+        result = plan.run(command.run, NO_PROGRESS)
+    except LeftDebugger:
+        return EXIT_VALID
+    if not time.observed.has_debugged:
+        ended = seconds(ApplicationHeader.of(result.run.header).ended_us or 0)
+        raise InputError(f"--at: none of the application's own code ran after {seconds(time_us)}; it ended at {ended}")
+    _show(Screen(), result)
+    return EXIT_VALID
+
+
+def _violation_us(run_dir: Path) -> int:
+    """Return when the first violation began."""
+    violations = violations_in(stored_results(run_dir))
+    if not violations:
+        raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
+    return began_us(violations[0], read_history(run_file(run_dir, HISTORY)).events)

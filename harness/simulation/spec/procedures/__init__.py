@@ -1,0 +1,1 @@
+"""The steps of a procedure in a spec: how they are read, and which are refused."""

@@ -1,0 +1,69 @@
+"""Refuses faults that are impossible in a spec's cluster."""
+
+from dataclasses import replace
+
+from fencepost.harness.simulation.spec.procedures.validation import all_settings
+from fencepost.harness.simulation.spec.spec import (
+    ON_ZOOKEEPER,
+    RunSpec,
+    config_of,
+)
+from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.schedule.lint import check_hand_written
+from fencepost.nemesis.schedule.validation import Topology, check_schedule
+
+
+def check_generated(spec: RunSpec, faults: list[Fault], where: str) -> None:
+    """Raise InputError if faults that a plugin has generated are impossible in the spec's cluster."""
+    check_schedule_fits(spec.with_schedule(faults), config_of(spec), where, hand_written=False)
+
+
+def _created_topics(spec: RunSpec) -> dict[str, int]:
+    """Return the number of partitions of each topic that the workload creates, or more."""
+    creations = [operation for operation in spec.operations if operation.f == "create-topic"]
+    return {creation.key: max(creation.partition_count, PARTITIONS) for creation in creations}
+
+
+def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
+    """Raise InputError if the schedule is impossible in the spec's cluster."""
+    faults = spec.schedule
+    shape = spec.shape
+    topology = Topology(
+        spec.mode,
+        () if spec.mode == "zk" else shape.controller_ids(),
+        shape.broker_ids(),
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (),
+        shape.client_ids(),
+        shape.rack_members(),
+        config.kafka.log_directories,
+    )
+    if spec.procedure is not None:
+        nodes = list(all_settings(spec, where))
+        topology = replace(
+            topology,
+            controllers=tuple(sorted({node for node, settings in nodes if settings.is_controller})),
+            brokers=tuple(sorted({node for node, settings in nodes if settings.is_broker})),
+            zookeepers=tuple(sorted({node for node, settings in nodes if settings.is_zookeeper})),
+            steps=len(spec.procedure.steps),
+        )
+    try:
+        check_schedule(faults, topology, where)
+        if hand_written:
+            partitions = {
+                **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
+                **_created_topics(spec),
+                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
+                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
+                SHARE_TOPIC: config.kafka.share_num_partitions,
+            }
+            if config.kafka.remote_storage_enable:
+                partitions[REMOTE_METADATA_TOPIC] = config.kafka.remote_metadata_partitions
+            check_hand_written(faults, topology, partitions, spec.duration_us, where)
+    except FaultError as error:
+        raise InputError(str(error)) from None

@@ -1,0 +1,404 @@
+"""The spec of a run: all of its input, as plain data.
+
+If a spec has no faults or no workload, they are generated from its seed. The stored spec lists them in full, so a user
+can edit it, for example remove one fault, without changing anything else.
+
+`spec_reading` reads a stored spec, and `spec_validation` refuses one that cannot be run.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.simulation.plugins.faults import with_prefixes
+from fencepost.harness.simulation.plugins.parts import RunInfo
+from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
+from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
+from fencepost.harness.simulation.spec.operations.reading import read_operations
+from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS, check_groups
+from fencepost.harness.simulation.spec.stored_list import StoredList
+from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
+from fencepost.histories.text.durations import as_us
+from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
+from fencepost.histories.user_rule import UserRule, with_code
+from fencepost.histories.workload import Op
+from fencepost.model.bugs.affected import numbers_of
+from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
+from fencepost.model.configuration.effective import (
+    AS_CONFIGURED,
+    SHORTENED,
+    EffectiveConfig,
+    effective_config,
+)
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    GROUP_PROTOCOLS,
+    KAFKA_VERSION,
+    TRANSACTION_VERSION,
+)
+from fencepost.model.configuration.releases import Release, named_release, release_in
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.procedures.steps import Procedure
+from fencepost.model.protocol.consumer_group import CLASSIC
+from fencepost.nemesis.core.faults import Fault, schedule_data
+from fencepost.nemesis.generators.registry import SINGLE_SEED
+from fencepost.nemesis.generators.selection import ALL, use_of
+from fencepost.nemesis.kinds.store import STORE_KINDS
+from fencepost.nemesis.schedule.reading import parse_fault
+
+VERSION = 1
+#: The kinds of generated workload.
+PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
+WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
+SHORTCUTS = "fencepost.shortcuts"
+#: The modes that have ZooKeeper servers.
+ON_ZOOKEEPER = ("zk", "migration")
+#: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
+#: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
+GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+_PROCEDURE_LIMIT_US = 3_600_000_000
+#: A cluster needs this long to start.
+MIN_DURATION_US = 1_000_000
+#: A profile is a set of default settings. These two have shortened timeouts.
+_SHORT_TIMES = ("campaign", SHORTENED)
+#: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
+_QUICK_RETENTION = {"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "200"}
+
+
+@dataclass(frozen=True)
+class RunSpec:
+    """The input of one run. Times are virtual microseconds.
+
+    duration_us: the length of the fault phase. The default is 15 s for a generated schedule with shortened timeouts
+    outside a migration, and otherwise 30 s.
+    properties, topic_config: the user's settings, under Kafka's names. The profile supplies the rest.
+    consumer_config: the settings of consumers before Kafka 0.9, in ZooKeeper mode.
+    zookeeper_properties: the settings of the ZooKeeper servers, under ZooKeeper's names.
+    producer_properties, consumer_properties: the settings of current clients. If given, all producers use them.
+    bugs: the ids of the enabled known bugs.
+    workload, faults: lists as stored in `spec.json`, or None to generate them from the seed.
+    excuses: False turns losses by design into violations (`--no-excuses`).
+    steady: every latency is its minimum instead of random. Shrinking sets this if the failure remains.
+    sources: the origin of each of `properties` and `producer_properties`: a file and line, or an option.
+    draw_from: the kinds of fault to generate, as in `--faults`. Not stored, because the schedule is.
+    draws_cluster: also generate some settings and the number of brokers (see `generated_cluster`). Not stored, because
+    the generated values are.
+    assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
+    repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
+    workload_kind: one of `WORKLOADS`, a plugin's workload or a file, as in `--workload`. If it is empty, the workload
+    has transactions if transactional.id is set, or in some of the generated clusters. Not stored; the workload is.
+    user_rules: results of `user_rule`, which are checked beside Fencepost's rules. Their code is not stored.
+    procedure: an operator's steps. The duration then only limits them, by default to an hour.
+    draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
+    flaws: the ids of the release's flaws that are switched on (`--as-released`), or None for the repaired model.
+    doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
+    kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
+    plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
+    """
+
+    seed: int
+    mode: Mode = "kraft"
+    profile: str = "campaign"
+    shape: Shape = field(default_factory=Shape)
+    duration_us: int = 0
+    properties: dict[str, str] = field(default_factory=dict)
+    topic_config: dict[str, str] = field(default_factory=dict)
+    consumer_config: dict[str, str] = field(default_factory=dict)
+    bugs: tuple[str, ...] = ()
+    excuses: bool = True
+    workload: list[dict[str, Any]] | None = None
+    faults: list[dict[str, Any]] | None = None
+    steady: bool = False
+    zookeeper_properties: dict[str, str] = field(default_factory=dict)
+    draw_from: str = ALL
+    sources: dict[str, str] = field(default_factory=dict)
+    producer_properties: dict[str, str] = field(default_factory=dict)
+    consumer_properties: dict[str, str] = field(default_factory=dict)
+    draws_cluster: bool = False
+    assignments: dict[str, list[list[int]]] = field(default_factory=dict)
+    workload_kind: str = ""
+    user_rules: tuple[UserRule, ...] = ()
+    procedure: Procedure | None = None
+    draws_step_fault: bool = False
+    flaws: tuple[str, ...] | None = None
+    doubted_flaws: tuple[str, ...] = ()
+    kafka_patch: int = 0
+    plugins: Sequence[Any] = ()
+
+    def __post_init__(self) -> None:
+        if self.plugins:
+            self._load_plugins()
+        object.__setattr__(self, "duration_us", as_us(self.duration_us))
+        if not self.duration_us and self.procedure is not None:
+            object.__setattr__(self, "duration_us", _PROCEDURE_LIMIT_US)
+        if not self.duration_us:
+            is_generated = self.faults is None and self.workload is None
+            is_short = is_generated and self.mode != "migration" and self.profile in _SHORT_TIMES
+            object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
+
+    def _load_plugins(self) -> None:
+        """Replace paths by `Plugin` objects, and take over their rules and the names of their faults."""
+        plugins = tuple(self.plugins) if isinstance(self.plugins, list | tuple) else (self.plugins,)
+        if not all(isinstance(plugin, Plugin) for plugin in plugins):
+            plugins = load_plugins(plugins, "plugins")
+        rules = [rule for plugin in plugins if plugin.source is not None for rule in plugin.rules]
+        object.__setattr__(self, "plugins", plugins)
+        object.__setattr__(self, "user_rules", with_code(self.user_rules, rules))
+        object.__setattr__(self, "draw_from", with_prefixes(self.draw_from, plugins))
+
+    def with_plugins(self, files: Iterable[str | Path | Plugin]) -> "RunSpec":
+        """Return the spec with these plugins too. Each replaces its earlier version, such as that of a stored run."""
+        return replace(self, plugins=with_given(self.plugins, load_plugins(files, "plugins")))
+
+    @cached_property
+    def schedule(self) -> tuple[Fault, ...]:
+        """`faults` as objects, read once; none if they are yet to be generated. Raises InputError."""
+        if isinstance(self.faults, StoredList):
+            return self.faults.objects
+        return tuple(parse_fault(fault, f"the spec: fault {index}") for index, fault in enumerate(self.faults or ()))
+
+    def with_schedule(self, faults: Iterable[Fault]) -> "RunSpec":
+        """Return the spec with these faults in place of its own."""
+        return replace(self, faults=schedule_data(faults))
+
+    @cached_property
+    def operations(self) -> tuple[Op, ...]:
+        """`workload` as objects, read once; none if it is yet to be generated. Raises InputError."""
+        if isinstance(self.workload, StoredList):
+            return self.workload.objects
+        return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec")))
+
+    def with_operations(self, operations: Sequence[Op]) -> "RunSpec":
+        """Return the spec with this workload in place of its own."""
+        return replace(self, workload=StoredList(map(Op.to_data, operations), operations))
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the spec as `spec.json` stores it."""
+        ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
+        optional = ("sources", "producer_properties", "consumer_properties", "assignments", "kafka_patch")
+        own = {name: getattr(self, name) for name in optional if getattr(self, name)}
+        if self.procedure is not None:
+            own["procedure"] = self.procedure.to_data()
+        if self.flaws is not None:
+            own |= {"flaws": list(self.flaws), "doubted_flaws": list(self.doubted_flaws)}
+        if self.plugins:
+            own["plugins"] = [plugin.to_data() for plugin in self.plugins]
+        if self.user_rules:
+            own["user_rules"] = [rule.to_data() for rule in self.user_rules]
+        return {
+            "version": VERSION,
+            "mode": self.mode,
+            "seed": self.seed,
+            "profile": self.profile,
+            "shape": self._shape_data(),
+            "duration_us": self.duration_us,
+            "properties": self.properties,
+            **own,
+            **ensemble,
+            "topic_config": self.topic_config,
+            "consumer_config": self.consumer_config,
+            "bugs": list(self.bugs),
+            "excuses": self.excuses,
+            "steady": self.steady,
+            "faults": self.faults,
+            "workload": self.workload,
+        }
+
+    def _shape_data(self) -> dict[str, Any]:
+        shape = self.shape
+        ids = {"broker_ids": shape.own_broker_ids, "controller_ids": shape.own_controller_ids}
+        racks = {name: getattr(shape, name) for name in RACK_FIELDS}
+        own = {name: list(values) for name, values in (ids | racks).items() if values}
+        if self.mode == "zk":
+            return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
+        ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
+        return {"controllers": shape.controllers, "brokers": shape.brokers, **ensemble, "clients": shape.clients, **own}
+
+    @property
+    def name(self) -> str:
+        """The run's name in the store."""
+        return "-".join([self.mode, *self.bugs, str(self.seed)])
+
+    @property
+    def release(self) -> Release | None:
+        """The release of Kafka that its properties name. Raises InputError if the mode cannot run it."""
+        return release_in(self.properties, self.mode)
+
+    def with_user_rules(self, rules: Sequence[UserRule]) -> "RunSpec":
+        """Return the spec with these rules too. Each replaces the one of its name, such as that of a stored run."""
+        return replace(self, user_rules=with_code(self.user_rules, rules))
+
+    def with_release(self, version: str | None, option: str = "--kafka-version") -> "RunSpec":
+        """Return the spec with the release of a version such as "4.4.0"; unchanged for None. Raises InputError."""
+        if version is None:
+            return self
+        name = named_release(str(version), self.mode, option).name
+        patch = (*numbers_of(str(version)), 0)[2]
+        return replace(self, properties={**self.properties, KAFKA_VERSION: name}, kafka_patch=patch)
+
+    @property
+    def replay_command(self) -> str:
+        """The command that repeats the run, without the run's directory."""
+        return f"fencepost replay{plugin_options(self.plugins)}"
+
+    @property
+    def nodes(self) -> str:
+        """A description of the cluster's nodes, for the terminal output."""
+        return shape_words(self.mode, self.shape)
+
+
+def plugin_info(spec: RunSpec, name: str) -> RunInfo:
+    """Return the argument of a plugin's fault or workload, with the random numbers of this name."""
+    random = Stream(spec.seed, f"plugin {name}")
+    return RunInfo(random, spec.mode, spec.shape.broker_ids(), spec.shape.clients, spec.duration_us)
+
+
+def names_own_workload(spec: RunSpec) -> bool:
+    """Return whether `workload_kind` is a file or a plugin's workload."""
+    return spec.workload_kind not in ("", *WORKLOADS)
+
+
+def uses_transactions(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has transactions, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.f in TRANSACTIONAL for operation in spec.operations)
+    if spec.workload_kind not in ("", SHARE, TIERED):
+        return spec.workload_kind == TRANSACTIONS
+    if spec.producer_properties.get("transactional.id"):
+        return True
+    # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
+    is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_of(spec.mode, spec.seed)
+    return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+
+
+def uses_share_groups(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has share groups, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.f in OF_SHARE_GROUPS for operation in spec.operations)
+    if spec.workload_kind:
+        return spec.workload_kind == SHARE
+    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
+    return is_chosen and (spec.release is None or spec.release.has_share_groups)
+
+
+def uses_tiered_topics(spec: RunSpec) -> bool:
+    """Return whether the spec's workload makes topics tiered, or will when it is generated."""
+    if spec.workload is not None:
+        return any(
+            operation.name == TIERED_TOPIC or is_on(operation.configs.get(TIERED_TOPIC))
+            for operation in spec.operations
+        )
+    if spec.workload_kind:
+        return spec.workload_kind == TIERED
+    if spec.mode == "kraft" and any(kind in STORE_KINDS for kind in spec.draw_from.split(",")):
+        return True
+    return spec.draws_cluster and Feature.TIERED_STORAGE in features_of(spec.mode, spec.seed)
+
+
+def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:
+    """Return the servers' settings with tiered storage if the topics need it. The model has it only in KRaft mode."""
+    is_needed = uses_tiered_topics(spec) or is_on(spec.topic_config.get(TIERED_TOPIC))
+    if spec.mode != "kraft":
+        if is_needed:
+            raise InputError("tiered topics are simulated only in KRaft mode; use --mode kraft")
+        return {name: value for name, value in servers.items() if name != TIERED_BROKERS}
+    if is_needed:
+        servers = {TIERED_BROKERS: "true", **(_QUICK_RETENTION if spec.profile == "campaign" else {}), **servers}
+        if not is_on(servers[TIERED_BROKERS]):
+            raise InputError(f"{TIERED_BROKERS}=false: the run has tiered topics; remove that setting")
+    if is_on(servers.get(TIERED_BROKERS)) and STORE_ID in (*spec.shape.broker_ids(), *spec.shape.controller_ids()):
+        raise InputError(f"node.id={STORE_ID}: the simulated store of tiered storage has that id; use another")
+    return servers
+
+
+def varies_clients(seed: int) -> bool:
+    """Return whether the seed may choose a way to rebalance.
+
+    One seed in five may not: it is reserved for repeating a single hand-written sequence of faults.
+    """
+    return use_of(seed) != SINGLE_SEED
+
+
+def config_of(spec: RunSpec) -> EffectiveConfig:
+    """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
+    if spec.mode != "zk" and spec.consumer_config:
+        name, value = next(iter(spec.consumer_config.items()))
+        raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    if (spec.mode != "kraft" or (spec.release and not spec.release.has_share_groups)) and uses_share_groups(spec):
+        raise InputError("share groups need KRaft and Kafka 4.1 or later; use --mode kraft and such a --kafka-version")
+    # The `..._with` functions add the settings that the enabled bugs need.
+    consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+    servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
+    if (release := spec.release) is not None:
+        servers = release.with_defaults(servers)
+    if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
+        raise InputError(
+            f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
+            "ZooKeeper; use it with --mode kraft"
+        )
+    if spec.mode in ON_ZOOKEEPER:
+        servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
+    if change_names(spec.plugins):
+        servers[SHORTCUTS] = "false"  # a change can read the state that a shortcut updates late
+    config = effective_config(
+        spec.profile,
+        servers,
+        spec.shape.brokers,
+        consumer,
+        spec.zookeeper_properties,
+        spec.producer_properties,
+        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties),
+    )
+    check_groups(config, spec.mode, ())
+    return config
+
+
+def with_required_quorum(spec: RunSpec) -> RunSpec:
+    """Return the spec with a dynamic quorum if its faults change the voters or destroy a majority of them.
+
+    An explicit setting of the user is kept.
+    """
+    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
+        return spec
+    generated = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
+    if not any(has_trait(name.strip(), Trait.CHANGES_VOTERS) for name in generated) and not _loses_majority(spec):
+        return spec
+    return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
+
+
+def _loses_majority(spec: RunSpec) -> bool:
+    """Whether a hand-written schedule wipes the disks of at least two controllers, and at least half of them.
+
+    A static quorum would not lose them, because a controller with an empty disk votes again. A stored spec, which has
+    a workload, and a cluster from the user's files keep the quorum that they have.
+    """
+    if spec.workload is not None or spec.procedure is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
+        return False
+    targets = [fault.target for fault in spec.schedule if has_trait(fault.kind, Trait.WIPES_DISK) and fault.asked]
+    # A target names a node by its id, or by a role such as the active controller.
+    by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
+    wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
+    return wiped >= 2 and 2 * wiped >= spec.shape.controllers
+
+
+def forced_in_header(faults: Sequence[Fault]) -> Header:
+    """Return the header fields that tell the checkers which faults had to happen, and which may destroy data."""
+    return Header(
+        asked=sorted({fault.kind for fault in faults if fault.asked}),
+        beyond=sorted({fault.kind for fault in faults if fault.beyond}),
+        scheduled_faults=len(faults),
+        until_points=[
+            (position, fault.until.point)
+            for position, fault in enumerate(faults)
+            if fault.until and not fault.is_generated
+        ],
+        requested_faults=[position for position, fault in enumerate(faults) if fault.is_required],
+    )

@@ -1,0 +1,98 @@
+"""Explains a failing simulated run: replays it with a trace, and varies it if it is small.
+
+The trace shows which event caused which, and gives the steps that led to the violation. An experiment is the same run
+with one variation, such as one fault less. If it passes, that fault was needed, and the divergence is where the two
+runs begin to differ. A budget of simulation work limits the replay and the experiments.
+"""
+
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.contrast import PassingRun
+from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.state_difference import add_state_differences
+from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.verdict.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
+
+#: The work for the replay and all experiments together (see `Budget`).
+WORK = 200_000
+#: A run with more faults before its violation is not varied, because few of them would be needed. Shrink it first.
+MAX_FAULTS = 8
+
+
+def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
+    """Add the explanation of one violation to a run's result: the first of `rule`, or else the leading one."""
+    violations = violations_of(result.results)
+    violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
+    if violation is None or not WORK:
+        return
+    watch.begin("explaining")
+    with infrequent_gc():
+        add_state_differences([violation], result.events, lambda: Execution(result.spec))
+        budget = Budget(WORK)
+        causes = Causes(result.header, result.events, _trace(result, violation.time_us, budget))
+        experiments, untried = _experiments(result, causes, violation, budget)
+        result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried)
+
+
+def explanation(
+    causes: Causes, violation: ReportedViolation, experiments: list[Experiment], untried: int
+) -> Explanation:
+    """Return the explanation of a violation, with what the experiments have shown."""
+    passing = [
+        PassingRun(experiment.variation.words, experiment.events)
+        for experiment in experiments
+        if experiment.outcome == PASSES
+    ]
+    # By the index of each fault that was left out: whether the violation then disappeared.
+    needed = {
+        experiment.variation.without: experiment.outcome != FAILS
+        for experiment in experiments
+        if experiment.variation.without is not None
+    }
+    steps = causes.steps(violation, passing, needed)
+    return Explanation(
+        steps,
+        is_about_servers=True,
+        before=causes.before(violation, steps),
+        experiments=[experiment.summary() for experiment in experiments],
+        untried=untried,
+        divergence=causes.divergence(violation, passing),
+        difference=violation.explanation.difference,
+    )
+
+
+def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
+    """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
+    execution = Execution(result.spec)
+    share = Budget(budget.left * 3 // 4)  # what the replay does not use is given back below
+    trace = Trace.of(execution)
+    budget.left -= share.left
+    try:
+        share.run(execution, until_us + 1)
+    except Exception:  # The model crashed, as it did in the run itself.
+        return None
+    budget.left += share.left
+    replayed = execution.recorder.events
+    return trace if all(event == other for event, other in zip(replayed, result.events, strict=False)) else None
+
+
+def _experiments(
+    result: RunResult, causes: Causes, violation: ReportedViolation, budget: Budget
+) -> tuple[list[Experiment], int]:
+    """Repeat the failing run with one change at a time, such as a fault less.
+
+    Return the results, and the number of changes without a result, for example because the budget ran out.
+    """
+    history_index, time_us = causes.history_index, violation.time_us
+    faults = {fault.fault or 0 for fault in history_index.faults if fault.time_us <= time_us}
+    changes = list(variations(result.spec, history_index, time_us))
+    if len(faults) > MAX_FAULTS:
+        return [], len(changes)
+    tried = [try_variation(change, violation.rule, faults, budget) if budget.left > 0 else None for change in changes]
+    experiments = [experiment for experiment in tried if experiment is not None]
+    return experiments, len(changes) - len(experiments)

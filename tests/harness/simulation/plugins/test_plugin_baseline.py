@@ -1,0 +1,129 @@
+"""A run with a change is compared with its baseline, and with the release that lacks the repairs."""
+
+import json
+from pathlib import Path
+
+import pytest
+from command_line import Command
+from plugin_runs import (
+    KILL,
+    LAST,
+    MINE,
+    ONE_RUN,
+    in_directory,
+    run_with,
+    write,
+)
+
+from fencepost import RunSpec
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution.plugin_use import without_changes
+from fencepost.harness.simulation.plugins.plugin import change_names
+from fencepost.harness.verdict.repairs import repair_gaps
+
+
+@pytest.fixture(autouse=True)
+def fencepost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    return in_directory(tmp_path, monkeypatch, capsys)
+
+
+EAGER = """class Eager(Partition):
+ waives = ["NoEarlyTimeout"]
+ def __init__(self, *arguments):
+  super().__init__(*arguments)
+  self._look()
+ def _look(self):
+  self.maybe_shrink_isr()
+  self.host.set_timer("100ms", self._look)
+ def is_lagging(self, follower):
+  return follower.end_offset < self.log.end_offset and self.host.wall_us - follower.last_caught_up_us > 200_000"""
+
+
+def test_a_change_and_its_baseline_take_no_shortcuts() -> None:
+    write(LAST)
+    spec = RunSpec(1, plugins=["mine.py"], properties={"fencepost.shortcuts": "true"})
+    assert not any(Execution(one).cluster.simulation.takes_shortcuts for one in (spec, without_changes(spec)))
+    assert Execution(RunSpec(1, plugins=["faults.py"])).cluster.simulation.takes_shortcuts
+
+
+def test_a_private_override_counts_if_it_changes_the_history() -> None:
+    result = run_with(
+        "class Mine(Partition):\n def observe_isr(self, why): super().observe_isr(why); super().observe_isr(why)"
+    )
+    assert (result.verdict, result.header.history_changed_by) == ("valid", ["Mine"])
+
+
+def test_a_change_is_not_credited_with_the_answer_of_another() -> None:
+    result = run_with(
+        f"{LAST}\nclass Outer(LeaderElection):\n def choose_leader(self, e): return super().choose_leader(e)"
+    )
+    assert [gap.message.partition(",")[0] for gap in result.gaps] == [
+        "the change Outer never decided differently from Kafka"
+    ]
+
+
+def test_a_campaign_shows_more_loss_with_its_seed_and_stays_valid(fencepost: Command) -> None:
+    write(EAGER)
+    cut = {"kind": "cut-roles", "at": "1500ms", "duration": "700ms", "target": "leader orders-0", "others": "brokers"}
+    Path("kill.json").write_text(
+        json.dumps([cut, {**KILL[0], "kind": "power-loss", "at": "2100ms", "duration": "800ms"}])
+    )
+    campaign = ("campaign", *ONE_RUN[1:], *MINE, "--seed", 1, "--runs", 2, "--jobs", 1)
+    code, printed, _ = fencepost(*campaign)
+    words = " ".join(printed.split())
+    assert code == 0
+    assert "broken and waived: NoEarlyTimeout" in printed.splitlines()[0]
+    assert "acknowledged records with the change, and 0 without it; it loses more in" in words
+    assert "see it fencepost run --mode kraft --seed" in words
+    (page,) = Path("store").glob("campaign-*.html")
+    assert "acknowledged records with the change, and 0 without it" in page.read_text()
+    lost = json.loads(fencepost(*campaign, "--json")[1])["baseline"]["measures"]["lost_records"]
+    assert (lost["baseline"], lost["worse"] > 0, lost["result"]) == (0, True, "may be chance")
+
+
+def test_a_violation_of_the_baseline_at_another_time_is_printed_too(fencepost: Command) -> None:
+    rule = """@user_rule
+def never(events, check):
+ first = next(event for event in events if event.f in ("change-decided", "quiet-end"))
+ check(False, first, first.f)"""
+    write(f"{LAST}\n{rule}")
+    words = " ".join(fencepost(*ONE_RUN, *MINE, "--verbose")[1].split())
+    assert "the baseline has another violation of never, which neither blames nor clears the change" in words
+    assert "quiet-end" in words.partition("without it, at")[2]
+
+
+@pytest.mark.soak
+def test_a_change_that_relies_on_a_repair_is_unknown() -> None:
+    source = f"""{LAST}
+class Relies(Partition):
+ def counts_for_high_watermark(self, replica):
+  return not self.metadata_replaces_isr(self.partition_epoch) and super().counts_for_high_watermark(replica)"""
+    result = run_with(source)
+    assert result.verdict == "unknown"
+    assert any("only the repair of ISR-EQUAL-EPOCH, which Kafka 4.0.0 lacks" in gap.message for gap in result.gaps)
+
+
+KNOWN = "LeaderCandidateCompleteness"
+
+
+@pytest.mark.parametrize(
+    ("rule", "changed_seeds", "baseline_seeds", "is_blamed"),
+    [
+        (KNOWN, range(1, 6), (), True),
+        (KNOWN, (1, 2, 3), (), False),
+        (KNOWN, range(1, 6), (5,), False),
+        ("RuleOfNoFlaw", (1,), (), True),
+        ("RuleOfNoFlaw", (1,), (3,), False),
+        (KNOWN, (), (), False),
+    ],
+)
+def test_a_repair_is_named_only_if_chance_does_not_explain_the_violation(
+    rule: str, changed_seeds: tuple[int, ...], baseline_seeds: tuple[int, ...], is_blamed: bool
+) -> None:
+    def broken_by(spec: RunSpec) -> list[str]:
+        seeds = changed_seeds if change_names(spec.plugins) else baseline_seeds
+        return [rule] if spec.seed in seeds and "ISR-EQUAL-EPOCH" in (spec.flaws or ()) else []
+
+    write(LAST)
+    gaps = repair_gaps(RunSpec(1, plugins=["mine.py"]), broken_by)
+    assert ["only the repair of ISR-EQUAL-EPOCH, which" in gap.message for gap in gaps] == [True] * is_blamed
