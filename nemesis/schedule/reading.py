@@ -171,6 +171,19 @@ def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
         kept = [_without_missing_names(fault, names) for fault in kept if _has_targets(fault, names)]
 
 
+def subset(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:
+    """Return the faults with these indexes. One that followed a removed fault takes over that fault's trigger."""
+    removed = {fault.name: fault for position, fault in enumerate(faults) if fault.name and position not in kept}
+    rest = []
+    for fault in (faults[index] for index in kept):
+        trigger = fault.at_point
+        while trigger and trigger.point in (FAULT_BEGAN, FAULT_ENDED) and (gone := removed.get(trigger.after or "")):
+            delay_us = trigger.delay_us + (gone.duration_us if trigger.point == FAULT_ENDED else 0)
+            trigger = gone.at_point and replace(gone.at_point, delay_us=gone.at_point.delay_us + delay_us)
+        rest.append(replace(fault, at_point=trigger or fault.at_point))
+    return without_dangling(rest)
+
+
 def _has_targets(fault: Fault, names: Container[str | None]) -> bool:
     """Return whether the fault's targets can still be resolved if only the faults with these names exist."""
     has_occurrence = fault.at_point is None or _can_fire(fault.at_point, names)

@@ -4,10 +4,10 @@ import json
 
 from fencepost.harness.application.deployment.planned_faults import faults_from_json, faults_to_json
 from fencepost.harness.application.deployment.scenarios import Occurrence
-from fencepost.harness.application.running.generated_faults import without
 from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.nemesis.core.faults import schedule_data
+from fencepost.nemesis.schedule.reading import subset
 
 
 def assert_can_be_shrunk(case: SweepCase) -> None:
@@ -18,4 +18,4 @@ def assert_can_be_shrunk(case: SweepCase) -> None:
     assert faults_from_json(json.loads(json.dumps(faults_to_json(faults)))) == faults, case.name
     places = range(len(faults))
     for removed in (None, *places):
-        check_faults(schedule_data(without(faults, [place for place in places if place != removed])), case.name)
+        check_faults(schedule_data(subset(faults, [place for place in places if place != removed])), case.name)

@@ -373,16 +373,3 @@ class _Episodes:
             return anchored
 
         return generate
-
-
-def without(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:
-    """Return the faults with these indexes. One that followed a removed fault takes over that fault's trigger."""
-    removed = {fault.name: fault for position, fault in enumerate(faults) if fault.name and position not in kept}
-    rest = []
-    for fault in (faults[index] for index in kept):
-        trigger = fault.at_point
-        while trigger and trigger.point in (FAULT_BEGAN, FAULT_ENDED) and (gone := removed.get(trigger.after or "")):
-            delay_us = trigger.delay_us + (gone.duration_us if trigger.point == FAULT_ENDED else 0)
-            trigger = gone.at_point and replace(gone.at_point, delay_us=gone.at_point.delay_us + delay_us)
-        rest.append(replace(fault, at_point=trigger or fault.at_point))
-    return without_dangling(rest)

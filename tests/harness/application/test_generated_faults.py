@@ -11,7 +11,7 @@ from fencepost.harness.application.deployment.feeds import read_feed
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence, RunLayout, Schedule
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, without
+from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -20,7 +20,7 @@ from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import APPLICATION_POINTS
 from fencepost.nemesis.core.faults import schedule_data
-from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of
+from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, subset
 
 PIPELINE = Profile(
     {f"application:{point}": 100 for point in (*APPLICATION_POINTS, "producing:invoices", "fetched:orders")},
@@ -115,8 +115,8 @@ def test_a_fault_takes_over_the_trigger_of_the_one_that_it_followed() -> None:
     kill = {"kind": "kill", "duration_us": 100, "target": {"role": "broker"}}
     follower = {**kill, "at_point": {"point": "fault:ended", "after": "first", "delay_us": 20}}
     faults = [fault_from_data(one, "test") for one in ({**kill, "name": "first", "at_point": step}, follower)]
-    assert [one.to_data()["at_point"] for one in without(faults, [1])] == [{**step, "from_us": 0, "delay_us": 125}]
-    assert without(faults, [0, 1]) == faults
+    assert [one.to_data()["at_point"] for one in subset(faults, [1])] == [{**step, "from_us": 0, "delay_us": 125}]
+    assert subset(faults, [0, 1]) == faults
 
 
 def test_consecutive_seeds_spread_a_scenario_over_the_occurrences() -> None:

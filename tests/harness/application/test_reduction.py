@@ -15,10 +15,18 @@ from fencepost.harness.application.running.campaign import ApplicationSubject
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.shrinking import reduction
-from fencepost.harness.application.shrinking.reduction import Attempt, Reduced, Smaller, Tried, reduce_failures
+from fencepost.harness.application.shrinking.reduction import (
+    ApplicationReducer,
+    Failure,
+    TriedApplication,
+    reduce_failures,
+)
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.shrinking.reduced import Reduced
+from fencepost.harness.search.shrinking.reducer import Attempt, Smaller
+from fencepost.histories.errors import StoreError
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 FAULTS = [Fault("pause", 1, target="here", at_point=Trigger("application:fetched"), draws=n) for n in range(8)]
@@ -34,9 +42,11 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
     ) -> Reduced:
         runs = []
 
-        def attempt(one: Attempt) -> Tried:
-            runs.append(numbers := {fault.draws for fault in one.run.faults})
-            return Tried(reported({"rule": one.rule}) if fails(numbers, len(runs)) else None, sorted(numbers), "", None)
+        def attempt(failure: Failure, one: Attempt) -> TriedApplication:
+            runs.append(numbers := {fault.draws for fault in (one.smaller or failure.run).faults})
+            return TriedApplication(
+                reported({"rule": failure.rule}) if fails(numbers, len(runs)) else None, sorted(numbers), "", None
+            )
 
         monkeypatch.setattr(reduction, "run_attempt", attempt)
         reference = Reference(Profile({"application:fetched": 9}))
@@ -65,6 +75,16 @@ def test_a_failure_that_does_not_return_is_not_shrunk(reduce: Reduce) -> None:
     assert (len(reduced.faults), reduced.returned, reduced.runs, reduced.finished) == (8, 0, 3, False)
 
 
+def test_an_error_while_shrinking_keeps_the_smallest_failure_so_far(reduce: Reduce) -> None:
+    def fails(numbers: set[int], _: int) -> bool:
+        if len(numbers) < 4:
+            raise StoreError("the disk is full")
+        return True
+
+    reduced = reduce(fails)
+    assert (4 <= len(reduced.faults) < 8, reduced.finished) == (True, False)
+
+
 def test_an_exact_run_is_repeated_once(reduce: Reduce) -> None:
     assert reduce(lambda *_: True, shrinks=False, is_exact=True).runs == 1
 
@@ -78,14 +98,16 @@ def test_an_exact_run_keeps_only_a_part_and_gets_errors_in_place_of_faults(monke
     pauses = [Fault("pause", 1, at="9s", target="broker", draws=n) for n in range(5)]
     errors = [Fault("fail", 0, request=name, error="LEADER_NOT_AVAILABLE") for name in ("Produce", "Metadata")]
 
-    def attempt(one: Attempt) -> Tried:
-        has = {fault.request or fault.draws for fault in one.run.faults}
+    def attempt(failure: Failure, one: Attempt) -> TriedApplication:
+        has = {fault.request or fault.draws for fault in (one.smaller or failure.run).faults}
         fails = has >= {1, 2, 3} or has >= {2, "Metadata"}
         guesses = [Smaller(pauses[:2], [1], "the reader"), Smaller(pauses[:4], [1], "the reader")]
-        return Tried(reported({"rule": one.rule}) if fails else None, list(range(5)), "", None, None, guesses, errors)
+        return TriedApplication(
+            reported({"rule": failure.rule}) if fails else None, list(range(5)), "", None, None, guesses, errors
+        )
 
     monkeypatch.setattr(reduction, "run_attempt", attempt)
     plan = ApplicationPlan(Deployment(), real_time.perform, is_exact=True)
-    reduced = reduction.reduce_failure(Attempt(plan, RunCase("one", 1, pauses), "Rule"), 600, True, NO_PROGRESS)
+    reduced = ApplicationReducer(Failure(plan, RunCase("one", 1, pauses), "Rule"), 600, NO_PROGRESS).run(shrinks=True)
     assert reduced.part == "the reader"
     assert [(fault.kind, fault.at_us) for fault in reduced.faults] == [("pause", 2_000_000), ("fail", 2_000_000)]

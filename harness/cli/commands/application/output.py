@@ -23,7 +23,7 @@ from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, combine
-from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
+from fencepost.harness.application.shrinking.reduction import ApplicationReducer, Failure
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.common import ending
 from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_data
@@ -106,8 +106,8 @@ def _reduce_exact_failures(
     for outcome in outcomes:
         if outcome.run is not None and outcome.result is not None and (rule := outcome.result.first_rule):
             with ProgressDisplay() as watch:
-                failure = Attempt(plan, outcome.run._replace(is_quiet=True), rule, repeats=outcome.result.run_directory)
-                outcome.reduced = reduce_failure(failure, options.budget / 1_000_000, options.shrinks, watch)
+                failure = Failure(plan, outcome.run._replace(is_quiet=True), rule, outcome.result.run_directory)
+                outcome.reduced = ApplicationReducer(failure, options.budget / 1_000_000, watch).run(options.shrinks)
             if outcome.reduced.interrupted:
                 return
 

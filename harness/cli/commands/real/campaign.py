@@ -18,7 +18,7 @@ from fencepost.harness.cli.commands.campaign.command import campaign_config, run
 from fencepost.harness.cli.commands.common.ending import Results, conclude
 from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.real.campaign.one_run import RealJob
-from fencepost.harness.real.campaign.shrinking import Shrinking
+from fencepost.harness.real.campaign.shrinking import RealReducer, reducer_of
 from fencepost.harness.real.campaign.subject import RealSubject
 from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
@@ -27,7 +27,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.run_options.given import SearchOptions
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.search.results import Campaign
-from fencepost.histories.errors import FencepostError
+from fencepost.harness.search.shrinking.reducer import reduce_each
 from fencepost.histories.text.durations import clock
 
 
@@ -42,7 +42,7 @@ def run_and_print(
     subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths)
     shared = replace(options, first=request.seed)
     config = campaign_config(subject, options.runs, shared)
-    done, shrunk = run_with_progress(config, shared), dict[str, Shrinking]()
+    done, shrunk = run_with_progress(config, shared), dict[str, RealReducer]()
 
     def shrink() -> None:
         shrunk.update(_shrink(done, subject, options.budget / 1_000_000, options.shrinks))
@@ -61,29 +61,23 @@ def run_and_print(
     )
 
 
-def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, Shrinking]:
+def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, RealReducer]:
     """Repeat the first failure of each rule, and shrink it."""
-    shrunk = {}
     with interruptible(), ProgressDisplay() as watch:
-        for rule, (first, *_) in campaign.failures_by_rule().items():
-            shrunk[rule] = shrinking = Shrinking(subject.job_of(first.seed), first, budget_s, watch)
-            try:
-                shrinking.run(shrinks)
-            except FencepostError as error:
-                campaign.unwritten.append(f"{rule} at seed {first.seed} was not shrunk: {error}")
-            if shrinking.result.interrupted:
-                break
-    return shrunk
+        firsts = (failed[0] for failed in campaign.failures_by_rule().values())
+        reducers = (reducer_of(subject.job_of(first.seed), first, budget_s, watch) for first in firsts)
+        return {reducer.result.rule: reducer for reducer in reduce_each(reducers, shrinks, campaign.unwritten)}
 
 
-def _smallest(campaign: Campaign, shrunk: Mapping[str, Shrinking]) -> dict[str, FailureSummary]:
-    return {
-        rule: with_reduced(campaign_output.failure_of(campaign, shrinking.smallest), shrinking.result)
-        for rule, shrinking in shrunk.items()
-    }
+def _smallest(campaign: Campaign, shrunk: Mapping[str, RealReducer]) -> dict[str, FailureSummary]:
+    failures = {}
+    for rule, reducer in shrunk.items():
+        outcome = campaign.failures_by_rule()[rule][0] if reducer.smallest is None else reducer.smallest.outcome
+        failures[rule] = with_reduced(campaign_output.failure_of(campaign, outcome), reducer.result)
+    return failures
 
 
-def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, Shrinking], screen: Screen) -> None:
+def _add_rows(campaign: Campaign, target: RealTarget, shrunk: Mapping[str, RealReducer], screen: Screen) -> None:
     smallest = _smallest(campaign, shrunk)
     campaign_output.add_verdict(screen, campaign, smallest, [f"in every run: {note}" for note in campaign.common_notes])
     with screen.verbose_if(campaign.verdict == "invalid"):

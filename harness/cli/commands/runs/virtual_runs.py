@@ -23,7 +23,7 @@ from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.shrinking.exact_shrinking import began_us
-from fencepost.harness.application.shrinking.reduction import Attempt, reduce_failure
+from fencepost.harness.application.shrinking.reduction import ApplicationReducer, Failure
 from fencepost.harness.application.virtual.sources import is_description_hashed
 from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
@@ -83,9 +83,9 @@ def shrink_application(
 
     def shrink(plan: ApplicationPlan, _: VirtualTime) -> int:
         plan = replace(plan, deployment=replace(plan.deployment, store=store))
-        failure = Attempt(plan, command.run._replace(is_quiet=True), rule or broken[0], repeats=directory)
+        failure = Failure(plan, command.run._replace(is_quiet=True), rule or broken[0], directory)
         with ProgressDisplay() as watch:
-            reduced = reduce_failure(failure, budget_us / 1_000_000, True, watch)
+            reduced = ApplicationReducer(failure, budget_us / 1_000_000, watch).run(shrinks=True)
         if as_json:
             output.print_json(reduced.to_data())
         else:

@@ -6,7 +6,7 @@ from pathlib import Path
 from reported import reported
 
 from fencepost.harness.real.campaign.one_run import RealJob
-from fencepost.harness.real.campaign.shrinking import Shrinking
+from fencepost.harness.real.campaign.shrinking import reducer_of
 from fencepost.harness.real.run.lifecycle import RunRequest
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -23,21 +23,24 @@ def _shrunk(rule_of, budget_s=600):
     failure = SeedOutcome(
         1, "invalid", violations=[reported({"rule": "Lost"})], faults=json.dumps(schedule_data(FAULTS))
     )
-    shrinking = Shrinking(
+    reducer = reducer_of(
         RealJob(object, True, RunRequest(1, 9_000_000, FAULTS), Path()), failure, budget_s, NO_PROGRESS, perform
     )
-    shrinking.run(shrinks=True)
-    return shrinking.result
+    return reducer.run(shrinks=True)
 
 
 def test_only_the_fault_that_breaks_the_same_rule_stays():
     result = _shrunk(lambda faults: "Lost" if FAULTS[1] in faults else "Other")
-    assert (result.faults, result.returned, result.repeats, result.finished) == ([FAULTS[1]], 1, 1, True)
+    assert (result.faults, result.returned, result.repeats, result.finished) == ([FAULTS[1]], 3, 3, True)
 
 
 def test_a_failure_that_does_not_return_is_not_shrunk():
     result = _shrunk(lambda _: None)
     assert (result.faults, result.returned, result.runs, result.finished) == (FAULTS, 0, 3, False)
+
+
+def test_a_failure_of_real_servers_may_need_no_fault():
+    assert _shrunk(lambda _: "Lost").faults == []
 
 
 def test_no_run_begins_after_the_budget():
