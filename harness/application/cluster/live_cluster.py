@@ -40,12 +40,12 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurr
 from fencepost.harness.application.deployment.security import GivenUsers, Security
 from fencepost.harness.application.processes.cluster_server import ClusterServer
 from fencepost.harness.application.processes.command import RUN_DIR, SCHEMA_REGISTRY, Command
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.processes.output_tail import hiding, inherited_secrets
 from fencepost.harness.application.processes.real_supervisor import RealSupervisor
 from fencepost.harness.application.registry.client import Registry
 from fencepost.harness.application.results.verdict import ApplicationResult, check_application
+from fencepost.harness.runtime.command_secrets import secrets_in_command
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK, WireServer

@@ -21,7 +21,7 @@ from fencepost.harness.application.deployment.security import Users
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema
 from fencepost.harness.application.effects.places import Demands
 from fencepost.harness.application.processes.command import PLACEHOLDERS, PORT, Command, Environment
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
+from fencepost.harness.runtime.command_secrets import secrets_in_command
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.harness.wire.spec import Topic

@@ -19,18 +19,14 @@ from fencepost.harness.application.deployment.renewal import Renewal
 from fencepost.harness.application.deployment.templates import Template
 from fencepost.harness.application.effects.items import fields_of
 from fencepost.harness.application.effects.places import UUID
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
-from fencepost.harness.application.processes.output_tail import secrets_of, without_passwords, without_secrets
+from fencepost.harness.application.processes.output_tail import without_passwords, without_secrets
 from fencepost.harness.wire.payloads.json_text import span_of, unquoted
 from fencepost.harness.wire.payloads.schemas import PayloadError
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.secret_names import may_name_secret_field
 
 OWN_PORT = f"http://{LOOPBACK}:{{port}}"
-#: These names have a part that would suggest a secret.
-_HARMLESS_NAME = re.compile(
-    r"(?i)passenger|passed|author(?!i[sz])|keyword|(?:idempotency|partition|routing|message|dedup)_?key|(?:^|\.)key$"
-)
 #: A private key, and the keys of Stripe, AWS, GitHub and Slack.
 _KNOWN_KEY = re.compile(r"PRIVATE KEY-|\b(?:[sr]k_(?:live|test)_|AKIA|gh[pousr]_|xox[abp]-)[\w-]{10}")
 #: A shorter id may equal another field by chance.
@@ -83,8 +79,7 @@ def read_input(sample: str | None, url: str | None) -> GivenInput:
 
 def may_be_secret(name: str, text: str) -> bool:
     """Return whether a field of a record may hold a secret. Looking random is no sign of that, because ids do too."""
-    name = _HARMLESS_NAME.sub("", name.replace("-", "_"))
-    if secrets_of(name, "") or secrets_in_command([f"{name}=value"], {}) or _KNOWN_KEY.search(text):
+    if may_name_secret_field(name) or _KNOWN_KEY.search(text):
         return True
     return without_secrets(without_passwords(text.encode(errors="replace")).decode()) != text
 

@@ -18,18 +18,18 @@ from fencepost.harness.application.discovery.containers import Container, Role
 from fencepost.harness.application.discovery.dockerfile import words_of
 from fencepost.harness.application.discovery.project import HOST_NAME, Project
 from fencepost.harness.application.processes.command import PLACEHOLDERS
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.replacements import ANY_LOGIN, replaced
 from fencepost.harness.application.processes.socket_trap import can_trap
 from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.formats.compose.dotenv import read_variables
 from fencepost.harness.formats.compose.interpolation import UNSET, marked, with_values
 from fencepost.harness.formats.compose.project import PROJECT_NAME
+from fencepost.harness.runtime.command_secrets import secrets_in_command
 from fencepost.harness.wire.server import LOOPBACK
+from fencepost.histories.text.secret_names import may_name_key
 
 #: These describe the image, and would mislead a process outside it.
 _OF_THE_IMAGE = re.compile(r"PATH|HOME|LANG|LC_\w+|\w+_HOME|VIRTUAL_ENV|DEBIAN_FRONTEND|(?:PIP|POETRY|UV|NPM)_\w+")
-_KEY_NAME = re.compile(r"(?:KEYS?|SALT|SEED|SID|CERT|JAAS_CONFIG)$", re.IGNORECASE)
 #: A long run of letters and digits may be a token, whatever its name.
 _TOKEN = re.compile(r"(?<![A-Za-z0-9])(?=[A-Za-z]*\d)(?=\d*[A-Za-z])[A-Za-z0-9]{16,}|\w{8}(?:-\w{4}){3}-\w{12}")
 _ANY_ADDRESS = re.compile(r"(?<![\w.])0\.0\.0\.0(?![\w.]|/\d)")
@@ -75,7 +75,7 @@ def _secrets_in(name: str, value: str) -> list[str]:
     return [
         *secrets_in_command([f"{name}={value}"], {}),
         *_TOKEN.findall(value),
-        *([value] if _KEY_NAME.search(name) else []),
+        *([value] if may_name_key(name) else []),
     ]
 
 

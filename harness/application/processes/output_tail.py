@@ -16,8 +16,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from urllib.parse import quote, quote_plus
 
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
-from fencepost.histories.text.secret_names import is_secret_name, may_name_secret
+from fencepost.harness.runtime.command_secrets import SHORTEST_HIDDEN, secrets_in_command
+from fencepost.histories.text.secret_names import Doubt, is_secret_name, may_name_secret
 
 LINES, LINE_LENGTH = 10, 300
 STDOUT, STDERR = 1, 2
@@ -37,10 +37,6 @@ _SECRET = re.compile(
 
 #: The secrets of the clusters that are running in this process, in all their `printed_forms`.
 PASSWORDS: list[str] = []
-#: To hide a shorter one in all that is passed on would garble the output, and give the password away.
-_SHORTEST_HIDDEN = 4
-#: In a variable these words are suspect too. In Kafka's settings they are ordinary.
-_DOUBTFUL_NAME = re.compile(r"key|auth", re.IGNORECASE)
 #: Only its name can show that a shorter value is a secret.
 _SHORTEST_TOKEN = 8
 #: A JSON Web Token, whoever has made it. Its first two parts are JSON objects in base64.
@@ -73,7 +69,7 @@ def without_secrets(text: str) -> str:
 
 def printed_forms(password: str) -> list[str]:
     """Return how a password looks in a log: as it is, and escaped for Python, JSON, a shell, a URL or HTML."""
-    if len(password) < _SHORTEST_HIDDEN:
+    if len(password) < SHORTEST_HIDDEN:
         return []
     in_json = [json.dumps(password, ensure_ascii=is_ascii)[1:-1] for is_ascii in (True, False)]
     in_go = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", in_json[1])
@@ -82,7 +78,7 @@ def printed_forms(password: str) -> list[str]:
     in_shell = [password.replace("'", escaped) for escaped in ("'\"'\"'", r"'\''")]
     in_web = [quote(password), quote(password, safe=""), quote_plus(password), html.escape(password)]
     # Output is taken line by line.
-    lines = [line for line in map(str.strip, password.splitlines()) if len(line) >= _SHORTEST_HIDDEN]
+    lines = [line for line in map(str.strip, password.splitlines()) if len(line) >= SHORTEST_HIDDEN]
     return list(dict.fromkeys([password, *in_json, in_go, *in_python, *in_shell, *in_web, *lines]))
 
 
@@ -90,7 +86,7 @@ def secrets_of(name: str, value: str) -> list[str]:
     """Return the secrets in a variable that the user sets for a service. In doubt, that is its whole value."""
     is_name = value.replace("_", "").isalpha()  # such as that of a table, which errors must show
     is_token = len(value) >= _SHORTEST_TOKEN and not (is_name or os.path.exists(value))
-    if not (is_token or may_name_secret(name) or _DOUBTFUL_NAME.search(name)):
+    if not (is_token or may_name_secret(name, Doubt.VARIABLE)):
         return []
     return [value, *secrets_in_command([value], os.environ)]
 

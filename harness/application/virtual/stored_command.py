@@ -18,11 +18,11 @@ from typing import Any, NamedTuple
 from fencepost.harness.application.deployment.planned_faults import faults_from_json, faults_to_json
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
 from fencepost.harness.application.effects.expected import effects_from_json
-from fencepost.harness.application.processes.command_secrets import secrets_in_command
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.input_cases import UNUSUAL
 from fencepost.harness.application.virtual.preparation import Prepared
+from fencepost.harness.runtime.command_secrets import secrets_in_command
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError

@@ -10,7 +10,7 @@ from command_line import in_process
 
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.config_file import read_config
-from fencepost.harness.application.processes.command_secrets import secrets_in_command, without_command_secrets
+from fencepost.harness.runtime.command_secrets import secrets_in_command, without_command_secrets
 
 
 @pytest.mark.parametrize(

@@ -6,11 +6,11 @@ Context that the diff can do without is shown only if it `is_harmless`, which me
 
 import re
 
-from fencepost.histories.text.secret_names import may_name_secret
+from fencepost.histories.text.secret_names import Doubt, is_harmless_in_file, may_name_secret
 from fencepost.model.configuration.known import is_known_to_brokers, known_names
 
-#: A diff is passed around, so it leaves out logins and all keys too.
-_LOGIN = re.compile(r"user|login|key\b|:[^\s,@]+@", re.IGNORECASE)
+#: The password in an address.
+_LOGIN = re.compile(r":[^\s,@]+@")
 _KEY = re.compile(r"""([\w./-]+)["']?\s*(=|:(?=\s|$))\s*""")
 #: What follows a key that opens a block, or has a value that is too plain to be a secret.
 _OPENING = re.compile(r"(?:[|>][+-]?|&[\w-]+|[{\[]|\{\}|\[\]|<<-?\w+)?\s*$|\{")
@@ -29,12 +29,6 @@ _REFERENCE = re.compile(
     r"""\$\{[\w.\[\]*-]+\}|\$\(\w+\)|\$[A-Z_]+\b|\{\{[\w\s.|$-]*\}\}"""
     r"""|(?<![\w"'.])(?:var|local|module|data|each|aws_\w+|random_\w+)\.[\w.\[\]*-]+"""
 )
-#: Keys that only name or locate a secret, and those that only sound like one.
-_ABOUT_SECRET = re.compile(
-    r".*(?:arn|file|filename|path|location|serializer|converter|enabled?|secretname|secretref|topologykey|runasuser)"
-    r"|existing\w*secret|.*private_subnet.*",
-    re.IGNORECASE,
-)
 #: A word such as hunter2, or the password in an address.
 _OPAQUE = re.compile(r"(?=[A-Za-z\d+]*[A-Za-z]\d)[A-Za-z\d+]{7,}|[A-Za-z\d+]{32,}|\w=+\s*$|:[^\s,@]+@")
 #: A number, a size, a constant such as SASL_SSL, a path or an address.
@@ -43,7 +37,7 @@ _LONGEST = 500
 
 
 def _is_suspect(text: str) -> bool:
-    return may_name_secret(text) or _LOGIN.search(text) is not None
+    return may_name_secret(text, Doubt.DIFF) or _LOGIN.search(text) is not None
 
 
 def _readable(line: str, previous: str) -> str | None:
@@ -74,15 +68,16 @@ def _is_secret(key: re.Match[str], value: str, previous: str) -> bool:
     name, words = _name_of(key, previous), re.findall(r"""[^\s"',{}\[\]|>\\]+""", value)
     if value.strip() in ("", "=") and key[0].rstrip() == f"{key[1]}=" and key[1].isalnum():
         return True  # the "key" may be Base64 with its padding
-    if _is_suspect(name) and not _ABOUT_SECRET.fullmatch(name):
+    if _is_suspect(name) and not is_harmless_in_file(name):
         return not set(words) <= {"0", "true", "false", "null"}
     if _is_setting(name) or _STRUCTURE.fullmatch(name):
-        return bool(re.search(r":[^\s,@]+@", value))
+        return _LOGIN.search(value) is not None
     # A schema defines the keys of YAML and Terraform. A variable or a property can be anything.
     is_free = name.isupper() or "." in name or key[0].startswith(f"{key[1]}=")
-    is_ordinary = _ABOUT_SECRET.fullmatch(name) or all(map(_ORDINARY.fullmatch, words))
+    is_ordinary = is_harmless_in_file(name) or all(map(_ORDINARY.fullmatch, words))
     has_token = _OPAQUE.search(re.sub(r"\b(?:subnet|sg|vpc)-\w+|arn:\S+", "", value))
-    return bool(has_token or re.search(r"(?i)-(?:pass|secret|token)\w* +\S", value) or (is_free and not is_ordinary))
+    has_option = any(map(may_name_secret, re.findall(r"-(\w+)(?= +\S)", value)))
+    return bool(has_token or has_option or (is_free and not is_ordinary))
 
 
 def _name_of(key: re.Match[str], previous: str) -> str:

@@ -3,22 +3,16 @@
 A command runs in the shell. It may hold a token, so its text is never stored or printed.
 """
 
-import re
 from collections.abc import Mapping
 
 from fencepost.harness.real.run.redaction import redacted
+from fencepost.harness.runtime.command_secrets import possible_secrets_in_command
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 
 #: Kind of fault -> the command that injects it, and the command that undoes it.
 COMMANDS_OF = {"kill": ("kill", "start"), "shutdown": ("stop", "start"), "pause": ("pause", "unpause")}
 LIMIT_S = 60
-#: Matches the secret after a word such as "token", "-u" or "https://user:" in a command.
-_SECRET = re.compile(
-    r"""(?:(?:token|secret|pass\w*|key|bearer|basic|auth\w*)["']?[\s=:]+(?:bearer |basic )?|\s-[pu]\s*|://[^\s/:]+:)"""
-    r"""["']?([^\s"'@&;]{4,})""",
-    re.IGNORECASE,
-)
 _SHOWN_CHARACTERS = 500
 
 
@@ -65,7 +59,7 @@ class Commands:
             raise CommandFailed(f"{what} {done.no_result}")
         if done.code:
             last_line = (done.stdout.strip().splitlines() or [""])[-1]
-            secrets = _SECRET.findall(command.text.replace("{node}", str(node_id)))
+            secrets = possible_secrets_in_command(command.text.replace("{node}", str(node_id)))
             raise CommandFailed(
                 f"{what} {done.no_result or f'exited with code {done.code}'}",
                 redacted(last_line, secrets)[-_SHOWN_CHARACTERS:],

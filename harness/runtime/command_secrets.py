@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from urllib.parse import unquote
 
-from fencepost.histories.text.secret_names import is_secret_name
+from fencepost.histories.text.secret_names import Doubt, is_secret_name, may_name_secret
 
 _NAME = re.compile(r"""(?<![\w.-])([\w.-]++)["']?\s*+[=:]\s*+""")
 _VALUE = re.compile(r"""(?:(?:Bearer|Basic|Token) +)?(?:"([^"]*)"|'([^']*)'|([^\s;&,"']{1,4096}))""", re.IGNORECASE)
@@ -32,6 +32,12 @@ _BEFORE_A_LOGIN = ("-u", "--user", "--proxy-user", "--auth")
 _VARIABLE = re.compile(r"\$(\w+)|\$\{(\w+)(?::?-([^}]{0,500}))?\}")
 _NO_SECRET = re.compile(r"|true|false|none|null|\*+|\$|\{\w+\}|[;&|<>()]+", re.IGNORECASE)
 _MOST_NESTED = 3
+#: To hide a shorter secret would garble the output, and give the secret away.
+SHORTEST_HIDDEN = 4
+#: Any value with the word before it, or with `-p`, `-u` or the user of a URL in place of that word.
+_ANY_VALUE = re.compile(
+    r"""(?=(?:\b(\w++)["']?[\s=:]+(?:bearer |basic )?|\s-[pu]\s*|://[^\s/:]+:)["']?([^\s"'@&;]+))""", re.IGNORECASE
+)
 
 
 def secrets_in_command(command: str | Sequence[str], environment: Mapping[str, str]) -> list[str]:
@@ -47,6 +53,12 @@ def secrets_in_command(command: str | Sequence[str], environment: Mapping[str, s
             _VARIABLE.sub(lambda match: environment.get(match[1] or match[2]) or match[3] or "", written)
         )
     return [secret for secret in dict.fromkeys(secret_texts) if not _NO_SECRET.fullmatch(secret)]
+
+
+def possible_secrets_in_command(line: str) -> list[str]:
+    """Return the secrets of a line for the shell, and the values that only may be secrets, such as that of `--key`."""
+    possible = [value for word, value in _ANY_VALUE.findall(line) if not word or may_name_secret(word, Doubt.COMMAND)]
+    return [text for text in (*secrets_in_command(line, os.environ), *possible) if len(text) >= SHORTEST_HIDDEN]
 
 
 def without_command_secrets(argv: Sequence[str]) -> list[str]:
