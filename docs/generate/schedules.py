@@ -107,7 +107,7 @@ def render() -> str:
         f"### {plane.capitalize()}\n\n" + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
         for plane in PLANES
     ]
-    fields = [f"- `{name}` ({field.allowed}): {field.meaning}." for name, field in FIELDS.items()]
+    fields = [f"- `{name}` ({field.type.allowed}): {field.meaning}." for name, field in FIELDS.items()]
     roles = [f"`{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") for role in ROLES]
     beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(CATASTROPHIC_SEQUENCES)]
     return page(

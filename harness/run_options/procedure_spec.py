@@ -6,11 +6,11 @@ from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.described.own_settings import with_own_settings
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
-from fencepost.harness.simulation.spec.json_fields import FieldReader, is_a, whole
 from fencepost.harness.simulation.spec.procedures.reading import StepReader, read_metadata_level, setting_text
 from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.values import ANYTHING, BOOLEAN, OBJECT, TEXT, FieldReader, whole
 from fencepost.model.configuration.features import settings_at
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, version_of
 from fencepost.model.configuration.releases import TABLE, nearest_release
@@ -23,16 +23,16 @@ def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> Simu
     """Return the options with the procedure's `cluster` as their defaults, unless they give the user's cluster."""
     fields = FieldReader(schedule.data, schedule.source, "a procedure")
     for name in ("comment", "mode", "cluster", "steps", "faults", "workload", "simulation", "duration", "duration_us"):
-        fields.take(name, lambda _: None, None)
+        fields.take(name, ANYTHING, None)
     fields.finish()
     reader = FieldReader(schedule.data.get("cluster", {}), schedule.source, "cluster")
     counts = {name: reader.take(name, whole(1), None) for name in ("brokers", "controllers", "zookeepers")}
-    is_combined = reader.take("combined", is_a(bool, "true or false"), False)
-    settings = reader.take("settings", is_a(dict, "an object"), {})
-    if reader.take("dynamic_quorum", is_a(bool, "true or false"), False):
+    is_combined = reader.take("combined", BOOLEAN, False)
+    settings = reader.take("settings", OBJECT, {})
+    if reader.take("dynamic_quorum", BOOLEAN, False):
         settings = {DYNAMIC_QUORUM: True, **settings}
-    release = reader.take("release", is_a(str, 'a text such as "3.9"'), None)
-    if (level := reader.take("metadata_version", lambda _: None, None)) is not None:
+    release = reader.take("release", TEXT.described_as('a text such as "3.9"'), None)
+    if (level := reader.take("metadata_version", ANYTHING, None)) is not None:
         settings = settings_at(read_metadata_level(level, f"{schedule.source}: metadata_version")) | settings
     reader.finish()
     if release is not None and not (0, 8) <= (version_of(release) or ()) < _NEXT_MAJOR:

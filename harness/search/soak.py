@@ -25,12 +25,12 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
 from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
+from fencepost.histories.values import TEXT, WHOLE_NUMBERS, FieldReader, each_value, one_of, or_null, whole
 
 #: The version of the log's format.
 FORMAT = 1
@@ -153,23 +153,19 @@ def _read_batch(line: str, where: str) -> SeedRange:
     if written != FORMAT:
         raise InputError(f"{where}: format {written!r:.60} cannot be read; this Fencepost reads format {FORMAT}")
     fields = FieldReader(asdict(batch), where, "a line")
-    for name, check in _CHECKS.items():
-        fields.take(name, check)
+    for name, value_type in _TYPES.items():
+        fields.take(name, value_type)
     return batch
 
 
-def _counts(value: Any) -> str | None:
-    fine = isinstance(value, dict) and not any(map(whole(0), value.values()))
-    return None if fine else "an object of whole numbers"
-
-
-_CHECKS: dict[str, Check] = {
-    **dict.fromkeys(("commit", "digest", "as_released", "plugins", "workload"), is_a(str, "a text")),
+_COUNTS = each_value(whole(0), "an object of whole numbers")
+_TYPES = {
+    **dict.fromkeys(("commit", "digest", "as_released", "plugins", "workload"), TEXT),
     **dict.fromkeys(("first", "seeds", "duration_us"), whole(0)),
-    "mode": one_of(MODES),
-    "verdicts": _counts,
-    "failing": whole_numbers,
-    "excused": lambda value: None if value is None else _counts(value),
+    "mode": one_of(*MODES),
+    "verdicts": _COUNTS,
+    "failing": WHOLE_NUMBERS,
+    "excused": or_null(_COUNTS),
 }
 
 

@@ -1,7 +1,7 @@
 """Reads `spec.json`, which has all the input of a simulated run. It is the inverse of `RunSpec.to_data`.
 
-Users edit this file, so every field is checked. `reader.take(name, check, default)` returns one field, which is
-required if it has no default. `whole(1)` accepts an integer of at least 1, and `texts` an object of strings.
+Users edit this file, so every field is checked. `reader.take(name, type, default)` returns one field, which is
+required if it has no default. `whole(1)` accepts an integer of at least 1.
 `reader.finish()` refuses the fields that were not taken. `where` names the file in error messages.
 """
 
@@ -9,15 +9,6 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.simulation.plugins.plugin import Plugin
-from fencepost.harness.simulation.spec.json_fields import (
-    FieldReader,
-    is_a,
-    list_of_texts,
-    one_of,
-    texts,
-    whole,
-    whole_numbers,
-)
 from fencepost.harness.simulation.spec.procedures.reading import stored_procedure
 from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec.spec import ON_ZOOKEEPER, VERSION, RunSpec
@@ -25,10 +16,22 @@ from fencepost.harness.simulation.spec_validation import check_spec, in_stored_f
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.user_rule import UserRule
-from fencepost.model.configuration.effective import (
-    PROFILES,
+from fencepost.histories.values import (
+    BOOLEAN,
+    LIST,
+    LIST_OF_TEXTS,
+    OBJECT,
+    OBJECT_OF_TEXTS,
+    WHOLE_NUMBERS,
+    FieldReader,
+    one_of,
+    or_null,
+    whole,
 )
+from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.shape import Shape
+
+_LIST_OR_NULL = or_null(LIST).described_as("a list or null")
 
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
@@ -42,39 +45,39 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     reader = FieldReader(data, where, "a spec")
     if reader.take("version", whole(1), VERSION) != VERSION:
         raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
-    mode = reader.take("mode", one_of(MODES), "kraft")
-    shape = _shape(reader.take("shape", is_a(dict, "an object"), {}), mode, where)
-    procedure = reader.take("procedure", is_a(dict, "an object"), None)
+    mode = reader.take("mode", one_of(*MODES), "kraft")
+    shape = _shape(reader.take("shape", OBJECT, {}), mode, where)
+    procedure = reader.take("procedure", OBJECT, None)
     spec = RunSpec(
         seed=reader.take("seed", whole(0)),
         mode=mode,
         # The set of defaults for the settings that the spec does not give.
-        profile=reader.take("profile", one_of(PROFILES), "campaign"),
+        profile=reader.take("profile", one_of(*PROFILES), "campaign"),
         shape=shape,
         duration_us=reader.take("duration_us", whole(1), 0),  # 0 selects the default duration
-        properties=reader.take("properties", texts, {}),
-        topic_config=reader.take("topic_config", texts, {}),
+        properties=reader.take("properties", OBJECT_OF_TEXTS, {}),
+        topic_config=reader.take("topic_config", OBJECT_OF_TEXTS, {}),
         # For the ZooKeeper-based consumers before Kafka 0.9. Current ones have `consumer_properties`.
-        consumer_config=reader.take("consumer_config", texts, {}),
-        zookeeper_properties=reader.take("zookeeper_properties", texts, {}) if mode in ON_ZOOKEEPER else {},
-        bugs=tuple(reader.take("bugs", list_of_texts, [])),
-        flaws=tuple(reader.take("flaws", list_of_texts)) if "flaws" in data else None,
-        doubted_flaws=tuple(reader.take("doubted_flaws", list_of_texts, [])),
+        consumer_config=reader.take("consumer_config", OBJECT_OF_TEXTS, {}),
+        zookeeper_properties=reader.take("zookeeper_properties", OBJECT_OF_TEXTS, {}) if mode in ON_ZOOKEEPER else {},
+        bugs=tuple(reader.take("bugs", LIST_OF_TEXTS, [])),
+        flaws=tuple(reader.take("flaws", LIST_OF_TEXTS)) if "flaws" in data else None,
+        doubted_flaws=tuple(reader.take("doubted_flaws", LIST_OF_TEXTS, [])),
         kafka_patch=reader.take("kafka_patch", whole(0), 0),
         # Whether the losses that Kafka's design allows are tolerated.
-        excuses=reader.take("excuses", is_a(bool, "true or false"), True),
+        excuses=reader.take("excuses", BOOLEAN, True),
         # If one of these two is null, it is generated from the seed.
-        workload=reader.take("workload", is_a((list, type(None)), "a list or null"), None),
-        faults=reader.take("faults", is_a((list, type(None)), "a list or null"), None),
+        workload=reader.take("workload", _LIST_OR_NULL, None),
+        faults=reader.take("faults", _LIST_OR_NULL, None),
         # Whether every latency is its minimum instead of random.
-        steady=reader.take("steady", is_a(bool, "true or false"), False),
+        steady=reader.take("steady", BOOLEAN, False),
         # The file or option from which each property came.
-        sources=reader.take("sources", texts, {}),
-        producer_properties=reader.take("producer_properties", texts, {}),
-        consumer_properties=reader.take("consumer_properties", texts, {}),
-        assignments=reader.take("assignments", is_a(dict, "an object"), {}),
-        user_rules=UserRule.all_from_data(reader.take("user_rules", is_a(list, "a list"), []), where),
-        plugins=Plugin.all_from_data(reader.take("plugins", is_a(list, "a list"), []), where),
+        sources=reader.take("sources", OBJECT_OF_TEXTS, {}),
+        producer_properties=reader.take("producer_properties", OBJECT_OF_TEXTS, {}),
+        consumer_properties=reader.take("consumer_properties", OBJECT_OF_TEXTS, {}),
+        assignments=reader.take("assignments", OBJECT, {}),
+        user_rules=UserRule.all_from_data(reader.take("user_rules", LIST, []), where),
+        plugins=Plugin.all_from_data(reader.take("plugins", LIST, []), where),
         procedure=None if procedure is None else stored_procedure(procedure, where),
     )
     reader.finish()
@@ -92,7 +95,7 @@ def _shape(data: dict[str, Any], mode: Mode, where: str) -> Shape:
     default = Shape()
     brokers = reader.take("brokers", whole(1), default.brokers)
     clients = reader.take("clients", whole(1), default.clients)
-    broker_ids = tuple(reader.take("broker_ids", whole_numbers, []))
+    broker_ids = tuple(reader.take("broker_ids", WHOLE_NUMBERS, []))
     if mode == "zk":
         zookeepers = reader.take("zookeepers", whole(1), default.zookeepers)
         shape = Shape(brokers=brokers, clients=clients, zookeepers=zookeepers, own_broker_ids=broker_ids)
@@ -102,8 +105,8 @@ def _shape(data: dict[str, Any], mode: Mode, where: str) -> Shape:
         if mode == "migration":
             zookeepers = reader.take("zookeepers", whole(1), zookeepers)
         else:
-            combined = reader.take("combined", is_a(bool, "true or false"), combined)
-        controller_ids = tuple(reader.take("controller_ids", whole_numbers, []))
+            combined = reader.take("combined", BOOLEAN, combined)
+        controller_ids = tuple(reader.take("controller_ids", WHOLE_NUMBERS, []))
         shape = Shape(
             controllers=controllers,
             brokers=brokers,
@@ -113,6 +116,6 @@ def _shape(data: dict[str, Any], mode: Mode, where: str) -> Shape:
             own_broker_ids=broker_ids,
             own_controller_ids=controller_ids,
         )
-    racks: dict[str, Any] = {name: tuple(reader.take(name, is_a(list, "a list"), [])) for name in RACK_FIELDS}
+    racks: dict[str, Any] = {name: tuple(reader.take(name, LIST, [])) for name in RACK_FIELDS}
     reader.finish()
     return replace(shape, **racks)

@@ -246,7 +246,7 @@ def _own_fields(data: dict[str, Any], where: str) -> dict[str, Any]:
     kind = KINDS[data["kind"]]
     for name in kind.needs:
         if name not in data:
-            raise FaultError(f"{where}: {kind.name} needs {name.removesuffix('_us')}: {FIELDS[name].allowed}")
+            raise FaultError(f"{where}: {kind.name} needs {name.removesuffix('_us')}: {FIELDS[name].type.allowed}")
     own: dict[str, Any] = {}
     for name in data:
         if name in _COMMON:

@@ -12,6 +12,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.text.decoding import decoded
 from fencepost.histories.text.durations import read_duration
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.histories.values import FLAG, OBJECT, ValueType, WrongValueError
 from fencepost.nemesis.core.targets import is_topic
 
 MOST_BYTES = 1 << 20
@@ -105,12 +106,6 @@ def read_keys(given: object, known: Mapping[str, Convert], outer: Collection[str
     return values
 
 
-def table(value: object) -> dict[str, object]:
-    if not isinstance(value, dict):
-        raise InputError("it must be a table with a name, such as [service.billing] or [feed.orders]")
-    return value
-
-
 def topic_tables(kind: str, given: object, known: Collection[str]) -> Iterator[tuple[str, dict[str, object]]]:
     """Yield the topic and the content of each `[KIND.TOPIC]`. TOML takes a name with dots for nested tables.
 
@@ -127,10 +122,25 @@ def topic_tables(kind: str, given: object, known: Collection[str]) -> Iterator[t
         yield from topic_tables(kind, {f"{topic}.{key}": entry for key, entry in inner.items()}, known)
 
 
-def text(value: object) -> str:
+def _text(value: object) -> str:
     if not isinstance(value, str | int | float):
-        raise InputError("it must be one text in quotes")
+        raise WrongValueError
     return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _number(value: object) -> int:
+    if not (match := re.fullmatch(r"\s*\+?([0-9]{1,18})(?:\.0*)?\s*", str(value))):
+        raise WrongValueError
+    return int(match[1])
+
+
+table: ValueType[dict[str, object]] = OBJECT.described_as(
+    "a table with a name, such as [service.billing] or [feed.orders]"
+)
+text = ValueType("one text in quotes", _text)
+number = ValueType("a whole number, such as 2", _number)
+flag: ValueType[bool] = ValueType(FLAG.allowed, lambda value: FLAG.read(str(value).strip()))
+time = ValueType('a time above 0, such as "30s"', text).only_if(read_duration)
 
 
 def word(value: object) -> str:
@@ -142,24 +152,6 @@ def word(value: object) -> str:
 
 def words(value: object) -> list[str]:
     return list(map(word, value)) if isinstance(value, list) else [word(value)]
-
-
-def number(value: object) -> int:
-    if not (match := re.fullmatch(r"\s*\+?([0-9]{1,18})(?:\.0*)?\s*", str(value))):
-        raise InputError("it must be a whole number, such as 2")
-    return int(match[1])
-
-
-def flag(value: object) -> bool:
-    if (written := str(value).strip().lower()) not in ("true", "false"):
-        raise InputError("it must be true or false")
-    return written == "true"
-
-
-def time(value: object) -> str:
-    if not read_duration(text(value)):
-        raise InputError('it must be a time above 0, such as "30s"')
-    return text(value)
 
 
 def pairs(value: object) -> dict[str, str]:

@@ -24,7 +24,7 @@ from fencepost.harness.property.defaults import BEGIN_US, TOPICS, GeneratedClust
 from fencepost.harness.property.strategies.clusters import marked_spec
 from fencepost.harness.simulation.spec.operations.kinds import KINDS
 from fencepost.harness.simulation.spec.operations.reading import read_operation
-from fencepost.harness.simulation.spec.operations.values import TOPIC_LIST, WrongValueError
+from fencepost.harness.simulation.spec.operations.values import TOPIC_LIST
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.topics import PARTITIONS
 from fencepost.harness.simulation.workload.clients import GROUPS, membership, partitions_of
@@ -32,6 +32,7 @@ from fencepost.harness.simulation.workload.framing import creation_us, framed_fr
 from fencepost.harness.simulation.workload.transactions import PIPELINE, PREFIX
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.histories.values import WrongValueError
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.nemesis.core.spellings import python_literal, short_time

@@ -24,20 +24,15 @@ from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from fencepost.harness.simulation.plugins.faults import expanded
-from fencepost.harness.simulation.spec.json_fields import FieldReader, texts, whole
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
-from fencepost.harness.simulation.spec.spec import (
-    MIN_DURATION_US,
-    RunSpec,
-    plugin_info,
-    with_required_quorum,
-)
+from fencepost.harness.simulation.spec.spec import MIN_DURATION_US, RunSpec, plugin_info, with_required_quorum
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.text.suggestions import nearest
+from fencepost.histories.values import OBJECT_OF_TEXTS, FieldReader, whole
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.properties_file import Property
@@ -232,7 +227,7 @@ def own_simulation(data: Any, where: str) -> Simulation | None:
     reader = FieldReader({name: value for name, value in fields.items() if name not in _FIELDS}, where, "simulation")
     brokers = reader.take("brokers", whole(1), 0)
     of_kafka, of_zookeeper = (
-        [Property(name, value, where) for name, value in reader.take(field, texts, {}).items()]
+        [Property(name, value, where) for name, value in reader.take(field, OBJECT_OF_TEXTS, {}).items()]
         for field in ("properties", "zookeeper_properties")
     )
     reader.finish()

@@ -2,7 +2,7 @@
 
 An operation is a JSON object whose field `f` names its kind, as in Jepsen: `{"f": "delete-topic", "key": "orders",
 "client": 0, "at_us": 2000000}`. `KINDS` gives for each kind its meaning, and then its required, optional and ignored
-fields. A field's type, such as `whole(1, 1000)`, checks its value. The meanings are Markdown for the reference page.
+fields. A field's type, such as `plain_int(1, 1000)`, checks its value. The meanings are Markdown for the reference.
 
 Schedule files, stored runs, Python tests, Hypothesis strategies and `docs/reference/operations.md` all use it. A
 request that is well-formed but that the cluster must refuse, such as a topic without partitions, is allowed.
@@ -17,8 +17,9 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.spec.operations import values
-from fencepost.harness.simulation.spec.operations.values import FLAG, ValueType, one_of, or_null, text, time_from, whole
+from fencepost.harness.simulation.spec.operations.values import any_case, plain_int, text, time_from
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
+from fencepost.histories.values import FLAG, ValueType, or_null
 from fencepost.histories.vocabulary import ACCEPT, REJECT, RELEASE, RENEW
 from fencepost.model.client.log_reader import TIMESTAMPS
 from fencepost.model.client.operation import READ_COMMITTED
@@ -53,7 +54,7 @@ class OperationField(NamedTuple):
     """
 
     name: str
-    type: ValueType
+    type: ValueType[Any]
     meaning: str
     examples: tuple[Any, ...] = ()
 
@@ -90,14 +91,14 @@ COMMON = (
 GENERATED = (
     OperationField(
         "quiet",
-        one_of("load", "service"),
+        any_case("load", "service"),
         "After the heal: load ends, and a service test starts, as soon as the cluster has recovered.",
     ),
     OperationField("pause_us", time_from(0), "The longest wait before a service test that starts early."),
 )
 #: The fields with which a hand-written operation is repeated. They are not stored.
 REPETITION = (
-    OperationField("times", whole(1, 100_000), "How often it is run; once by default."),
+    OperationField("times", plain_int(1, 100_000), "How often it is run; once by default."),
     OperationField("every_us", time_from(0), "The time between these runs; 0 by default."),
 )
 
@@ -112,17 +113,17 @@ _PARTITION = OperationField("partition", values.INDEX, "The partition.")
 _GROUP = OperationField("group", text("the name of a group"), "`group.id`.")
 _TOPICS = OperationField("topics", values.TOPIC_LIST, "The subscription.")
 _PARTITIONS = OperationField("partitions", values.PARTITION_LIST, "The partitions.")
-_ISOLATION = OperationField("isolation_level", one_of(READ_COMMITTED, "read_uncommitted"), "`isolation.level`.")
+_ISOLATION = OperationField("isolation_level", any_case(READ_COMMITTED, "read_uncommitted"), "`isolation.level`.")
 _SECOND = OperationField("second_consumer", FLAG, "Use the client's second consumer, so that it can be in two groups.")
 _MEMBER = (
     OperationField("instance", or_null(text("a name")), "`group.instance.id`."),
-    OperationField("protocol", one_of(CLASSIC, CONSUMER), "`group.protocol`."),
+    OperationField("protocol", any_case(CLASSIC, CONSUMER), "`group.protocol`."),
     OperationField(
         "assignor",
         text("a text such as cooperative-sticky"),
         "`partition.assignment.strategy`, or `group.remote.assignor`.",
     ),
-    OperationField("restart", one_of("leave", "crash"), "First replace the consumer with a new one."),
+    OperationField("restart", any_case("leave", "crash"), "First replace the consumer with a new one."),
 )
 _AUTO_COMMIT = OperationField("auto_commit", FLAG, "`enable.auto.commit`.")
 _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
@@ -131,7 +132,7 @@ _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _ISOLATION)
 _ANSWERS = OperationField(
     "answers",
-    values.list_of(one_of(ACCEPT, RELEASE, REJECT, RENEW), "a list of accept, release, reject and renew"),
+    values.list_of(any_case(ACCEPT, RELEASE, REJECT, RENEW), "a list of accept, release, reject and renew"),
     "Acknowledge the held records. Offset n gets the answer at n modulo their number.",
     ([ACCEPT], [RELEASE], [ACCEPT, REJECT, RENEW]),
 )
@@ -141,7 +142,7 @@ _STABLE = OperationField(
 _TRANSACTIONAL_ID = OperationField("key", text("the transactional id"), "`transactional.id`.")
 _TRANSACTION = (
     OperationField("timeout_us", time_from(1), "`transaction.timeout.ms` of a new producer."),
-    OperationField("attempts", whole(1, 1000), "How often it is tried; once by default."),
+    OperationField("attempts", plain_int(1, 1000), "How often it is tried; once by default."),
 )
 _RETRY = (
     OperationField("retry", FLAG, "Repeat the request until the controller decides or the client times out."),
@@ -166,10 +167,10 @@ _ACL = (
     ),
     OperationField(
         "operation",
-        one_of(*ACL_OPERATIONS),
+        any_case(*ACL_OPERATIONS),
         "What it is about.",
     ),
-    OperationField("permission", one_of("ALLOW", "DENY"), "Its effect."),
+    OperationField("permission", any_case("ALLOW", "DENY"), "Its effect."),
 )
 _VOTER = (_NODE_KEY, OperationField("directory", text("the id of a log directory"), "The voter's directory id."))
 _VOTER_OPTIONS = (
@@ -204,17 +205,19 @@ KINDS: dict[str, OperationKind] = {
         (
             _TOPIC,
             _PARTITION,
-            OperationField("count", whole(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
+            OperationField("count", plain_int(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
             OperationField("acks", values.ACKS, "`acks`.", (-1, 1, 0)),
             OperationField("idempotent", FLAG, "`enable.idempotence`. It needs `acks=all`.", (False, True)),
         ),
         (
             OperationField(
-                "batches", whole(1, MAX_RECORDS), "If idempotent: send this many batches without waiting for answers."
+                "batches",
+                plain_int(1, MAX_RECORDS),
+                "If idempotent: send this many batches without waiting for answers.",
             ),
             OperationField("linger_us", time_from(0), "The time between these batches."),
             OperationField("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
-            OperationField("restart", one_of("close", "bump"), "First get a new producer id, or a new epoch."),
+            OperationField("restart", any_case("close", "bump"), "First get a new producer id, or a new epoch."),
             ASKED,
         ),
         conflict=_produce_conflict,
@@ -225,7 +228,7 @@ KINDS: dict[str, OperationKind] = {
         (
             *_CONSUMER,
             _ISOLATION,
-            OperationField("max_bytes", whole(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
+            OperationField("max_bytes", plain_int(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
             OperationField("busy_us", time_from(0), "The client does nothing for this long afterwards."),
             ASKED,
         ),
@@ -241,7 +244,7 @@ KINDS: dict[str, OperationKind] = {
             OperationField("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
             OperationField(
                 "generation",
-                whole(0, 2**31 - 1),
+                plain_int(0, 2**31 - 1),
                 "Send `offsets` in this generation, as a member that the group has forgotten.",
             ),
             OperationField("retention_us", time_from(0), "The offsets expire after this time."),
@@ -259,7 +262,7 @@ KINDS: dict[str, OperationKind] = {
         (_GROUP,),
         (
             OperationField(
-                "protocol", one_of(CLASSIC, CONSUMER), "That of the group; by default, the run's `group.protocol`."
+                "protocol", any_case(CLASSIC, CONSUMER), "That of the group; by default, the run's `group.protocol`."
             ),
         ),
     ),
@@ -269,7 +272,7 @@ KINDS: dict[str, OperationKind] = {
         (_TOPIC, _PARTITION),
         (
             _ISOLATION,
-            OperationField("timestamp", one_of(*TIMESTAMPS), "Which offset; the latest by default."),
+            OperationField("timestamp", any_case(*TIMESTAMPS), "Which offset; the latest by default."),
             OperationField("ago_us", time_from(0), "Instead, find the first record that is at most this old."),
         ),
         conflict=lambda one: "give either timestamp or ago" if {"timestamp", "ago_us"} <= one.keys() else None,
@@ -279,7 +282,7 @@ KINDS: dict[str, OperationKind] = {
         (
             _TOPIC,
             _PARTITION,
-            OperationField("offset", whole(-1, 2**63 - 1), "The new start; -1 is the high watermark."),
+            OperationField("offset", plain_int(-1, 2**63 - 1), "The new start; -1 is the high watermark."),
         ),
     ),
     "final-read": OperationKind("Read a whole partition after the heal.", (_TOPIC, _PARTITION), (_ISOLATION,)),
@@ -300,7 +303,7 @@ KINDS: dict[str, OperationKind] = {
         (_TRANSACTIONAL_ID,),
         (
             OperationField("steps", values.STEP_LIST, "See [below](#steps-of-a-transaction)."),
-            OperationField("end", one_of("commit", "abort", "crash"), "The default is commit."),
+            OperationField("end", any_case("commit", "abort", "crash"), "The default is commit."),
             OperationField(
                 "output", values.TOPIC, "Be a pipeline's worker: poll, and write one record here for each input."
             ),
@@ -318,7 +321,9 @@ KINDS: dict[str, OperationKind] = {
         (_GROUP, _TOPICS),
         (
             _ANSWERS,
-            OperationField("max_records", whole(1, MAX_RECORDS), "`max.poll.records`. Whole batches may exceed it."),
+            OperationField(
+                "max_records", plain_int(1, MAX_RECORDS), "`max.poll.records`. Whole batches may exceed it."
+            ),
             OperationField("strict", FLAG, "Never exceed it: `share.acquire.mode=record_limit`."),
             OperationField(
                 "final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."
@@ -337,7 +342,7 @@ KINDS: dict[str, OperationKind] = {
             _GROUP,
             _TOPIC,
             OperationField(
-                "offset", or_null(whole(0, 2**63 - 1)), "For all partitions; null deletes their state.", (0, None)
+                "offset", or_null(plain_int(0, 2**63 - 1)), "For all partitions; null deletes their state.", (0, None)
             ),
         ),
     ),
@@ -345,8 +350,8 @@ KINDS: dict[str, OperationKind] = {
         "Create a topic.",
         (
             _ANY_TOPIC_KEY,
-            OperationField("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
-            OperationField("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            OperationField("partitions", plain_int(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            OperationField("replication_factor", plain_int(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
             OperationField("configs", values.CONFIGS, "The topic's settings."),
         ),
         (
@@ -360,7 +365,7 @@ KINDS: dict[str, OperationKind] = {
     ),
     "create-partitions": OperationKind(
         "Add partitions to a topic.",
-        (_TOPIC_KEY, OperationField("count", whole(1, values.MAX_ITEMS), "The new total.")),
+        (_TOPIC_KEY, OperationField("count", plain_int(1, values.MAX_ITEMS), "The new total.")),
         _RETRY,
     ),
     "delete-topic": OperationKind("Delete a topic.", (_TOPIC_KEY,), _RETRY),
@@ -384,7 +389,7 @@ KINDS: dict[str, OperationKind] = {
         "Change a dynamic default of topics' settings, on one broker or on all (KIP-226).",
         (
             OperationField("key", values.BROKER_OR_ALL, "The broker."),
-            OperationField("name", one_of(*MODELLED_OF_TOPICS.values()), "The setting."),
+            OperationField("name", any_case(*MODELLED_OF_TOPICS.values()), "The setting."),
             _VALUE,
         ),
         _RETRY,
@@ -392,7 +397,7 @@ KINDS: dict[str, OperationKind] = {
     "describe-config": OperationKind("Read a topic's settings.", (_ANY_TOPIC_KEY,)),
     "alter-client": OperationKind(
         "Change a quota or a SCRAM credential.",
-        (_ENTITY_KEY, OperationField("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),
+        (_ENTITY_KEY, OperationField("name", any_case(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),
         _RETRY,
     ),
     "describe-client": OperationKind("Read quotas and credentials.", (_ENTITY_KEY,)),
@@ -403,7 +408,7 @@ KINDS: dict[str, OperationKind] = {
         "Request a leader election.",
         (
             _PARTITION_KEY,
-            OperationField("election_type", one_of("preferred", "unclean"), "Who may win.", ("preferred",)),
+            OperationField("election_type", any_case("preferred", "unclean"), "Who may win.", ("preferred",)),
         ),
         _RETRY,
     ),

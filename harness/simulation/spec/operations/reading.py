@@ -18,11 +18,11 @@ from fencepost.harness.simulation.spec.operations.kinds import (
     OperationField,
     OperationKind,
 )
-from fencepost.harness.simulation.spec.operations.values import WrongValueError
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.histories.transaction_steps import Send
+from fencepost.histories.values import WrongValueError
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.spellings import stored_times
@@ -140,16 +140,14 @@ def _with_stored_times(written: Mapping[str, Any], kind: OperationKind, where: s
 def _read(field: OperationField, value: Any, where: str) -> Any:
     try:
         return field.type.read(value)
-    except WrongValueError as error:
-        if error.args:
-            raise InputError(f"{where}: {field.name}: {error}") from None
+    except WrongValueError:
         allowed, short = field.type.allowed, field.name.removesuffix("_us")
-        # Advise on two common mistakes: a unit in a field of microseconds, and a number in quotes.
-        if short != field.name and type(value) is not int:
-            allowed = f'whole microseconds; or write "{short}" with a unit, such as "1.5s"'
-        elif isinstance(value, str) and value.isdecimal() and field.type.is_number:
-            allowed += ", without quotes"
-        raise InputError(f"{where}: {field.name} is {value!r:.60}; it must be {allowed}") from None
+    # Advise on two common mistakes: a unit in a field of microseconds, and a number in quotes.
+    if short != field.name and type(value) is not int:
+        allowed = f'whole microseconds; or write "{short}" with a unit, such as "1.5s"'
+    elif isinstance(value, str) and value.isdecimal() and field.type.is_number:
+        allowed += ", without quotes"
+    return field.type.described_as(allowed).read_field(value, field.name, where)
 
 
 def workload_in_header(workload: Sequence[Op]) -> Header:

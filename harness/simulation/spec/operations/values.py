@@ -1,10 +1,11 @@
 """The types of the operations' fields. A type reads a value as Kafka spells it, and returns its stored form."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
+from fencepost.histories.values import ValueType, WrongValueError, checked, one_of, spelt, whole
 from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.model.configuration.known import known_names
 from fencepost.nemesis.core.spellings import stored_times
@@ -16,72 +17,33 @@ MAX_ITEMS, MAX_STEPS = 10_000, 1000
 _YEAR_US = 365 * 24 * 3_600_000_000
 
 
-class WrongValueError(Exception):
-    """A type does not allow the value. Its argument, if any, is a whole message about a part of the value."""
+def plain_int(low: int, high: int) -> ValueType[Any]:
+    """Return the type of whole numbers in this range. It refuses subclasses of int, such as enums."""
+    return whole(low, high).only_if(lambda value: type(value) is int)
 
 
-class ValueType(NamedTuple):
-    """The values that a field of an operation may have.
-
-    allowed: the allowed values in words.
-    read: returns the stored form, or raises WrongValueError.
-    is_number: a text of digits is only wrong because of its quotes.
-    """
-
-    allowed: str
-    read: Callable[[Any], Any]
-    is_number: bool = False
-
-
-def _checked(allowed: str, is_allowed: Callable[[Any], object]) -> ValueType:
-    def read(value: Any) -> Any:
-        if not is_allowed(value):
-            raise WrongValueError
-        return value
-
-    return ValueType(allowed, read)
-
-
-def whole(low: int, high: int) -> ValueType:
-    """Return the type of whole numbers in this range. It refuses a bool."""
-    allowed = f"a whole number from {low}" + (f" to {high}" if high < _MAX_ID else "")
-    return _checked(allowed, lambda value: type(value) is int and low <= value <= high)._replace(is_number=True)
-
-
-def time_from(low_us: int) -> ValueType:
+def time_from(low_us: int) -> ValueType[Any]:
     """Return the type of times in whole microseconds, from `low_us` on.
 
     `reading` converts the short form with a unit first.
     """
-    return whole(low_us, _YEAR_US)._replace(allowed=f"a time from {low_us} us to one year")
+    return plain_int(low_us, _YEAR_US).described_as(f"a time from {low_us} us to one year")
 
 
-def spelt(allowed: str, spellings: Mapping[str, Any]) -> ValueType:
-    """Return a type that accepts a value of `spellings`, or its key in any letter case."""
-
-    def read(value: Any) -> Any:
-        text = str(value).lower() if isinstance(value, str | int) else ""
-        if text not in spellings:
-            raise WrongValueError
-        return spellings[text]
-
-    return ValueType(allowed, read)
-
-
-def one_of(*names: str) -> ValueType:
+def any_case(*names: str) -> ValueType[Any]:
     """Return a type that accepts one of these names, in any letter case."""
-    return spelt(f"{', '.join(names[:-1])} or {names[-1]}", {name.lower(): name for name in names})
+    return spelt(one_of(*names).allowed, {name.lower(): name for name in names})
 
 
-def text(allowed: str, is_allowed: Callable[[str], object] = bool) -> ValueType:
+def text(allowed: str, is_allowed: Callable[[str], object] = bool) -> ValueType[Any]:
     """Return the type of texts that Kafka's protocol can hold. By default it must not be empty."""
-    return _checked(
+    return checked(
         allowed,
         lambda value: isinstance(value, str) and len(value) <= _MAX_TEXT and value.isprintable() and is_allowed(value),
     )
 
 
-def resource(*types: str, needs_name: bool = True) -> ValueType:
+def resource(*types: str, needs_name: bool = True) -> ValueType[Any]:
     """Return the type of texts of the form type:name."""
 
     def is_allowed(value: str) -> bool:
@@ -91,12 +53,7 @@ def resource(*types: str, needs_name: bool = True) -> ValueType:
     return text(f"TYPE:NAME, where TYPE is {one_of(*types).allowed}", is_allowed)
 
 
-def or_null(inner: ValueType) -> ValueType:
-    """Return a type that accepts None, or a value of `inner`."""
-    return ValueType(f"{inner.allowed}, or null", lambda value: None if value is None else inner.read(value))
-
-
-def list_of(item: ValueType, allowed: str, fewest: int = 1, most: int = MAX_ITEMS) -> ValueType:
+def list_of(item: ValueType[Any], allowed: str, fewest: int = 1, most: int = MAX_ITEMS) -> ValueType[Any]:
     """Return the type of lists of `item`. It also accepts a tuple."""
 
     def read(value: Any) -> list[Any]:
@@ -107,15 +64,14 @@ def list_of(item: ValueType, allowed: str, fewest: int = 1, most: int = MAX_ITEM
     return ValueType(allowed, read)
 
 
-def _row(value: Any, types: Sequence[ValueType]) -> list[Any]:
+def _row(value: Any, types: Sequence[ValueType[Any]]) -> list[Any]:
     if not isinstance(value, list | tuple) or len(value) != len(types):
         raise WrongValueError
     return [type_.read(one) for type_, one in zip(types, value, strict=True)]
 
 
-FLAG = spelt("true or false", {"true": True, "false": False})
 ACKS = spelt("all (or -1), 1 or 0", {"all": -1, "-1": -1, "1": 1, "0": 0})
-INDEX, _OFFSET = whole(0, _MAX_ID), whole(0, _MAX_OFFSET)
+INDEX, _OFFSET = plain_int(0, _MAX_ID), plain_int(0, _MAX_OFFSET)
 TOPIC = text("the name of a topic (letters, digits, '.', '_' and '-')", is_topic)
 TOPIC_LIST = list_of(TOPIC, 'a list of topics, such as ["orders"]')
 PARTITION_NAME = text("a topic and a partition, such as orders-0", is_partition)
@@ -176,20 +132,20 @@ SETTING = ValueType("a text, a number, true or false", _setting)
 CONFIGS = ValueType('an object of topic properties, such as {"min.insync.replicas": 2}', _configs)
 
 #: The forms of a transaction's steps: the name, and the type of each argument by its name in messages.
-STEP_FORMS: tuple[tuple[str, dict[str, ValueType]], ...] = (
+STEP_FORMS: tuple[tuple[str, dict[str, ValueType[Any]]], ...] = (
     ("send", {"topic": TOPIC, "partition": INDEX}),
-    ("send", {"topic": TOPIC, "partition": INDEX, "count": whole(1, MAX_STEPS)}),
+    ("send", {"topic": TOPIC, "partition": INDEX, "count": plain_int(1, MAX_STEPS)}),
     ("send-too-large", {"topic": TOPIC, "partition": INDEX}),
     ("poll", {}),
     ("flush", {}),
     ("offsets", {}),
     ("offsets", {"topic": TOPIC, "partition": INDEX, "offset": _OFFSET}),
     ("pause", {"time": ValueType("", _pause_us)}),
-    ("lose-group", {'"leave" or "crash"': one_of("leave", "crash")}),
+    ("lose-group", {'"leave" or "crash"': any_case("leave", "crash")}),
 )
 
 
-def step_words(name: str, arguments: Mapping[str, ValueType]) -> str:
+def step_words(name: str, arguments: Mapping[str, ValueType[Any]]) -> str:
     """Return a form of `STEP_FORMS` as it is written: `["send", topic, partition]`."""
     return "[" + ", ".join([f'"{name}"', *arguments]) + "]"
 

@@ -6,10 +6,10 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import Any, TypeVar
 
-from fencepost.harness.simulation.spec.json_fields import FieldReader, is_a, whole, whole_numbers
 from fencepost.harness.simulation.spec.procedures.nemesis import fault_of, target_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.histories.values import BOOLEAN, LIST, OBJECT, TEXT, WHOLE_NUMBERS, FieldReader, whole
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.features import (
@@ -116,15 +116,15 @@ def is_of_zookeeper(setting: str) -> bool:
 def stored_procedure(data: Any, where: str) -> Procedure:
     """Read the field `procedure` of a spec."""
     reader, steps = FieldReader(data, where, "the procedure"), StepReader(where)
-    procedure = Procedure(steps.read(reader.take("steps", is_a(list, "a list"))))
-    is_before_3_8 = reader.take("checks_stored_voters", is_a(bool, "true or false"), False)  # as 0.5.0 stored it
+    procedure = Procedure(steps.read(reader.take("steps", LIST)))
+    is_before_3_8 = reader.take("checks_stored_voters", BOOLEAN, False)  # as 0.5.0 stored it
     procedure = replace(
         procedure,
-        nodes=steps.nodes(reader.take("nodes", is_a(dict, "an object"), {})),
-        cluster_id=reader.take("cluster_id", is_a(str, "a text"), procedure.cluster_id),
-        chroot=reader.take("chroot", is_a(str, "a text"), ""),
-        other_release=reader.take("other_release", is_a(str, "a text"), "3.7" if is_before_3_8 else ""),
-        varies_starts=reader.take("varies_starts", is_a(bool, "true or false"), False),
+        nodes=steps.nodes(reader.take("nodes", OBJECT, {})),
+        cluster_id=reader.take("cluster_id", TEXT, procedure.cluster_id),
+        chroot=reader.take("chroot", TEXT, ""),
+        other_release=reader.take("other_release", TEXT, "3.7" if is_before_3_8 else ""),
+        varies_starts=reader.take("varies_starts", BOOLEAN, False),
         load_period_us=reader.take("load_period_us", whole(0), 0),
     )
     if level := reader.take("metadata_version", whole(0), 0):
@@ -181,10 +181,10 @@ class StepReader:
             role=_named(Role, data["as"], f"{where}: as") if "as" in data else None,
             until=_named(Condition, data["until"], f"{where}: until") if "until" in data else None,
             duration_us=reader.take("for_us", whole(1), 0),
-            initial_voters=tuple(reader.take("initial_voters", whole_numbers, [])),
+            initial_voters=tuple(reader.take("initial_voters", WHOLE_NUMBERS, [])),
             files=_named(Files, data["files"], f"{where}: files") if "files" in data else None,
             source=reader.take("from", whole(0), None),
-            path=reader.take("path", is_a(str, "a text"), ""),
+            path=reader.take("path", TEXT, ""),
         )
         if action is Action.WAIT and bool(step.until) == bool(step.duration_us):
             raise InputError(f'{where}: wait needs either "until" or "for"')
@@ -290,7 +290,7 @@ def _request(action: Action, data: Mapping[str, Any], where: str) -> Step:
 def _nodes(value: Any, where: str) -> tuple[int, ...] | Group | None:
     """Read the field `node`. Return None if it is the target of a fault, such as "leader orders-0"."""
     node_ids = [value] if type(value) is int else value
-    if node_ids and whole_numbers(node_ids) is None:
+    if node_ids and WHOLE_NUMBERS(node_ids) is None:
         return tuple(dict.fromkeys(node_ids))
     if value in list(Group):
         return Group(value)
@@ -310,7 +310,7 @@ def _znode_value(path: str, value: Any, where: str) -> str | Mapping[str, Any]:
             raise InputError(f"{where}: value is {value!r:.60}; give a number for an epoch, or a word for an id")
         return str(value)
     reader = FieldReader(value, where, "value")
-    fields = {name: reader.take(name, whole_numbers if name == "isr" else whole(-1), None) for name in form}
+    fields = {name: reader.take(name, WHOLE_NUMBERS if name == "isr" else whole(-1), None) for name in form}
     reader.finish()
     if not value:
         raise InputError(f"{where}: value is empty; give some of {', '.join(form)}")

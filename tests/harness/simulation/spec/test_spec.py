@@ -57,7 +57,7 @@ def test_names_in_the_store():
         ({"seed": True}, "seed is True; it must be a whole number from 0"),
         ({"mode": "paxos"}, "mode is 'paxos'; it must be kraft"),
         ({"mode": []}, "mode is []; it must be kraft"),
-        ({"profile": "x"}, "profile is 'x'; it must be campaign or kafka-defaults"),
+        ({"profile": "x"}, "profile is 'x'; it must be campaign, kafka-defaults"),
         ({"version": 2}, "version 2 cannot be read; this Fencepost reads version 1"),
         ({"duration_us": 0}, "duration_us is 0; it must be a whole number from 1"),
         ({"shape": 3}, "shape is 3; it must be an object"),
