@@ -53,6 +53,10 @@ class BouncedBrokers:
     def note_fault(self, fault: DiskFault) -> None:
         self._epoch_at_fault[fault] = self._epochs.get(fault.node, -1)
 
+    def take_back(self, fault: DiskFault) -> None:
+        """Track a fault from before a migration's rollback. The metadata then had the quorum's broker epochs."""
+        self._epoch_at_fault[fault] = fault.zookeeper_epoch
+
     def note_proposal(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
         key = (partition.name, event.leader_epoch, event.partition_epoch)
         self._proposals.setdefault(key, []).append(event)

@@ -67,6 +67,7 @@ class DiskFault:
     unseen: in ZooKeeper mode, why no controller could notice the fault, for messages; otherwise None.
     exempt_in_committed_isr: the replica may lack the lost entries although the controller's committed ISR lists it.
     durable: what the fault should not have been able to take.
+    zookeeper_epoch: the broker epoch with which the broker last believed to be registered in ZooKeeper, or -1.
     """
 
     node: int
@@ -80,6 +81,7 @@ class DiskFault:
     isr_at_registration: tuple[int, ...] | None = None
     unseen: str | None = None
     durable: Durable = NOTHING_DURABLE
+    zookeeper_epoch: int = -1
     _refetched: int = 0
 
     def note_refetched(self, entries: Sequence["LogEntry"]) -> None:

@@ -56,6 +56,7 @@ class ReplicaState(EventRouter):
         #: broker -> its partitions by name
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
         self._incarnations: dict[int, str] = {}
+        self._zookeeper_epochs: dict[int, int] = {}
         #: (key of a partition, record) -> where it was written
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
         #: (entry before, leader epoch, first record, number of records) -> the entries of a real client's batch
@@ -91,6 +92,10 @@ class ReplicaState(EventRouter):
         self._incarnations[event.node] = event.incarnation_id
 
     @handles()
+    def _broker_registered(self, event: ev.BrokerRegistered) -> None:
+        self._zookeeper_epochs[event.node] = event.broker_epoch
+
+    @handles()
     def _node_stopped(self, event: ev.NodeStopped) -> None:
         node = event.node
         for partition in self._hosted.get(node, {}).values():
@@ -123,6 +128,7 @@ class ReplicaState(EventRouter):
             was_in_isr=is_member,
             exempt_in_committed_isr=is_member,
             durable=durable,
+            zookeeper_epoch=self._zookeeper_epochs.get(node, -1),
         )
         log.faults.append(fault)
         log.outstanding.append(fault)
@@ -164,7 +170,7 @@ class ReplicaState(EventRouter):
         for node, partitions in self._hosted.items():
             for partition in partitions.values():
                 for fault in partition.replica(node).outstanding:
-                    self.bounced_brokers.note_fault(fault)
+                    self.bounced_brokers.take_back(fault)
 
     @handles()
     def _broker_list(self, event: ev.BrokerList) -> None:

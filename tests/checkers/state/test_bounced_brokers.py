@@ -3,6 +3,12 @@
 import pytest
 from partition_history import PartitionHistory
 
+from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.verdict.run import run
+from fencepost.histories import vocabulary as ev
+from fencepost.nemesis.core.faults import Fault
+
 EPOCHS = {1: 0, 2: 1, 3: 2}
 
 
@@ -192,3 +198,14 @@ def test_a_controller_that_ends_before_it_has_handled_a_failure_has_handled_noth
     lists(history, 3, come_back(history, 2))
     lead_without_tail(history, 2, (2, 3))
     assert history.reasons() == ["unseen-bounce"]
+
+
+def test_a_controller_can_notice_a_power_loss_from_just_before_a_rollback() -> None:
+    """The session of broker 3 outlives it, and the operator restarts the others. So it is the last replica."""
+    rollback = next(failover for failover in FAILOVERS["migration"] if failover.name == "rollback")
+    spec = run_around(rollback, RunSpec(1, "migration", draws_cluster=True), 8_000_000, 8_739_921)
+    steps = {event.step: event.time_us for event in run(spec).events if isinstance(event, ev.MigrationStep)}
+    fault = Fault("power-loss", 40_000, steps["delete-znodes"] - 20_000, target={"role": "node", "id": 3}, draws=2)
+    result = run(spec.with_schedule([*spec.schedule, fault]))
+    assert result.verdict == "valid"
+    assert {loss.reason for checker in result.results for loss in checker.excused} == {"last-replica-standing"}

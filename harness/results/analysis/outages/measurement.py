@@ -127,6 +127,7 @@ class _Observer:
         self._served: set[tuple[str, str | None]] = set()
         self._open: dict[tuple[str, str | None], Outage] = {}
         self._found: list[Outage] = []
+        self._asked_to_delete: set[str | None] = set()
         self._index = self._now_us = 0
 
     def measure(self, end_us: int, shortest_us: int) -> list[Outage]:
@@ -177,6 +178,7 @@ class _Observer:
         elif isinstance(event, ev.KeyedObservation):
             self._role_changed(event)
         elif event.type == INVOKE:  # A topic that a client asked to delete has no outages.
+            self._asked_to_delete.add(event.key)
             for name in [name for name in self._partitions if topic_of(name) == event.key]:
                 self._forget(name)
 
@@ -207,7 +209,7 @@ class _Observer:
             return
         before = partition.replicas.get(event.node, Replica())
         partition.take(self._timeline.replicas(name).at(event.index))
-        if isinstance(event, ev.ReplicaStopped) and event.deleted and before is partition.latest:
+        if isinstance(event, ev.ReplicaStopped) and event.deleted and self._ends_partition(event, before):
             self._forget(name)
         elif isinstance(event, ev.FollowerStart) and before.leads:
             # A successor that does not take over is as likely a cause as the leader that resigned.
@@ -216,6 +218,12 @@ class _Observer:
             self._update_partition(name, event.node)
         else:
             self._update_partition(name)
+
+    def _ends_partition(self, event: ev.ReplicaStopped, deleted: Replica) -> bool:
+        """Whether the last leader is deleted. A broker that catches up with a deletion leads, follows, and deletes."""
+        latest = self._partitions[event.key].latest
+        has_led_last = latest.start is not None and latest.start.node == event.node
+        return deleted is latest or (has_led_last and topic_of(event.key) in self._asked_to_delete)
 
     def _committed(self, event: ev.HighWatermark) -> None:
         """End an outage of writes, because the leader has committed records with enough replicas.

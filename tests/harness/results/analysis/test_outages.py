@@ -146,6 +146,17 @@ def test_a_deleted_topic_has_no_outage(history: HistoryBuilder) -> None:
     assert history.outages() == []
 
 
+@pytest.mark.parametrize(("deleted", "services"), [("orders", set()), ("payments", {"leader", "writes"})])
+def test_a_broker_that_catches_up_with_a_deletion_causes_no_outage(
+    history: HistoryBuilder, deleted: str, services: set[str]
+) -> None:
+    history.recorder.client(1_000_000, INVOKE, "delete-topic", 0, deleted, None)
+    history.leads(2, 1, 0, [1, 2, 3])
+    history.observes(3, "follower-start", 1, "orders-0", {"topic_id": "t", "leader": -1}, leader_epoch=1)
+    history.observes(4, "replica-stopped", 1, "orders-0", {"topic_id": "t", "deleted": True})
+    assert {outage[0] for outage in history.outages()} == services
+
+
 def test_runs_add_up_to_median_and_worst(history: HistoryBuilder) -> None:
     history.leads(1, 1, 0, [1, 2, 3])
     history.kills(5, 1)
