@@ -16,9 +16,10 @@ from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.perform import ClientPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
+from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.sweep.cases import SweepCase
-from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.order import in_turns
 from fencepost.harness.application.sweep.search import require_matches
@@ -122,16 +123,16 @@ def cases_data(grid: Grid) -> list[dict[str, Any]]:
     """Return the field `cases` of `--json`."""
     return [
         {"name": cell.case.name, "state": cell.state, "reason": cell.reason, "run_directory": cell.run_directory}
-        for cell in grid.cells
+        for cell in grid.cases
     ]
 
 
 def add_sweep(screen: Screen, grid: Grid) -> None:
     """Print the totals of a library's sweep, and for each broken rule the option that repeats its first case."""
-    if not grid.cells:
+    if not grid.cases:
         screen.listed("sweep", ["none; --sweep fails each request in each way"])
         return
-    screen.listed("sweep", [f"{count(len(grid.cells), 'case')}: {grid.totals_words()}"])
+    screen.listed("sweep", [f"{count(len(grid.cases), 'case')}: {grid.totals_words()}"])
     screen.listed("sweep", [f"not applicable: {limit}" for limit in grid.limits])
     if left := Counter(cell.case.row.service for cell in grid.having(State.NOT_RUN)):
         shares = ", ".join(f"{number} {role}" for role, number in left.items())
@@ -144,4 +145,4 @@ def add_sweep(screen: Screen, grid: Grid) -> None:
     screen.listed("sweep", lines)
     if missed := dict.fromkeys(cell.case.row.title for cell in grid.having(State.NOT_REACHED)):
         screen.listed("sweep", [f"not reached: {', '.join(missed)}"])
-    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Shown.VERBOSE)
+    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cases], Shown.VERBOSE)

@@ -12,11 +12,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.harness.application.deployment.planned_faults import faults_from_json, faults_to_json
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Schedule
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.summary import TOTALS, details
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.exec_result import CaseResult, ExecResult
 from fencepost.harness.application.running.fingerprint import Fingerprint
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
@@ -31,7 +33,8 @@ from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import CampaignConfig, SystemUnderTest
+from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
+from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.kernel.randomness import Stream
@@ -135,6 +138,36 @@ class ApplicationSubject(SystemUnderTest):
     def repetition_of(self, outcome: SeedOutcome) -> RunCase:
         """Return the run that gave an outcome, with its stored faults. Generating them again might give others."""
         return with_faults_of(outcome, self.run_of(outcome.seed))
+
+
+class SeedResults(ExecResult[CaseResult]):
+    """The result of a campaign. Its cases are the outcomes that the campaign keeps; the journal has the others."""
+
+    campaign: Campaign
+
+    def __init__(self, subject: ApplicationSubject, campaign: Campaign) -> None:
+        cases = {seed: CaseResult(outcome.name, outcome) for seed, outcome in campaign.outcomes.items()}
+        super().__init__(list(cases.values()), campaign.stopped, campaign=campaign)
+        self._subject = subject
+        #: The first case that has broken each rule.
+        self.first_failures = {rule: cases[first.seed] for rule, (first, *_) in campaign.failures_by_rule().items()}
+
+    def conclusion(self) -> Conclusion:
+        """Return the verdict on all runs, which the campaign has added to its `Series` as they ended."""
+        return self.campaign.conclusion()
+
+    def to_reduce(self) -> list[CaseResult]:
+        """The first failure of each rule is repeated."""
+        cases = list(self.first_failures.values())[: self._subject.plan.reduced_rules]
+        for case in cases:
+            assert case.outcome is not None
+            case.run = self._subject.repetition_of(case.outcome)
+        return cases
+
+    @property
+    def reduced(self) -> dict[str, Reduced]:
+        """What has come of repeating and shrinking, by rule."""
+        return {rule: case.reduced for rule, case in self.first_failures.items() if case.reduced is not None}
 
 
 def with_faults_of(outcome: SeedOutcome, run: RunCase) -> RunCase:

@@ -1,7 +1,7 @@
 """Runs each `--schedule` of `fencepost exec` once for each service or group that it can hit.
 
 A scenario that the user has named must happen, or the verdict is UNKNOWN. One of `--schedule all` may instead be *not
-applicable*, as a rebalance is to a program without a consumer group. `combine` gives one verdict for all runs.
+applicable*, as a rebalance is to a program without a consumer group.
 """
 
 import time
@@ -9,22 +9,18 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
-from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.checkers.core.conclusion import Conclusion
-from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.series import OF_SCENARIOS, Series, is_accepted, is_by_chance
-from fencepost.checkers.core.verdict import NOT_APPLICABLE, NOT_RUN, PartVerdict
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.results.profile import profile_of
 from fencepost.harness.application.results.verdict import ApplicationResult, data_without_records
 from fencepost.harness.application.running.aims import Aimed
 from fencepost.harness.application.running.campaign import ApplicationSubject, outcome_of, with_faults_of
+from fencepost.harness.application.running.exec_result import CaseResult, ExecResult, State
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import (
-    NOT_TRIGGERED,
     Watched,
     has_only_missed,
     run_aimed,
@@ -36,7 +32,6 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import InputError
 
 _ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
@@ -83,74 +78,57 @@ def reported(run: RunCase, result: ApplicationResult, seconds: float) -> SeedOut
     return outcome
 
 
-@dataclass(slots=True)
-class ScheduleOutcome:
-    """The result of running one schedule of faults, or why it was not run.
+@dataclass(slots=True, kw_only=True)
+class ScenarioResult(CaseResult):
+    """A case whose run is printed in full.
 
-    result: None if it was not run.
-    run: what was run.
-    not_applicable: why it cannot apply, if so.
     stopped: why the command ended before its turn, if it did.
-    is_missed: it is not applicable only because the run never came to the scenario's moment.
     is_reference: it is a run without faults that was to come before the others.
     is_of_all: `--schedule all` has chosen it.
-    reduced: what has come of repeating and shrinking it.
     """
 
-    name: str
-    result: SeedOutcome | None
-    run: RunCase | None = None
-    not_applicable: str | None = None
     stopped: str | None = None
-    is_missed: bool = False
     is_reference: bool = False
     is_of_all: bool = False
-    reduced: Reduced | None = None
-
-    @classmethod
-    def of_reference(cls, watched: Watched) -> "ScheduleOutcome":
-        """Return the outcome of the run without faults that comes before the schedules."""
-        run = watched.run
-        return cls(run.name, reported(run, watched.result, watched.seconds), run, is_reference=True)
 
     @property
     def profile(self) -> RunProfile:
-        return _profile_in(self.result)
+        return _profile_in(self.outcome)
 
     @property
     def data(self) -> dict[str, Any] | None:
         """The run's result as `--json` has it; None if the schedule was not run, or its worker was lost."""
-        if self.result is None or "result" not in self.result.extra:
+        if self.outcome is None or "result" not in self.outcome.extra:
             return None
-        if self.result.private is None:  # it was resumed from the journal
-            self.result.private = report_from_data(self.result.extra["result"])
-        return self.result.private
-
-    @property
-    def is_accepted(self) -> bool:
-        """Whether the run does not count, because it has hit a client bug that `--accept` names."""
-        gaps = self.result.gaps if self.result is not None and self.verdict == "unknown" else ()
-        return is_accepted(gaps) and is_by_chance(gaps, OF_SCENARIOS)
-
-    @property
-    def verdict(self) -> PartVerdict:
-        """`valid`, `invalid`, `unknown`, `not-applicable` or `not-run`."""
-        if self.not_applicable:
-            return NOT_APPLICABLE
-        return NOT_RUN if self.result is None else self.result.verdict
+        if self.outcome.private is None:  # it was resumed from the journal
+            self.outcome.private = report_from_data(self.outcome.extra["result"])
+        return self.outcome.private
 
 
-def combine(outcomes: Sequence[ScheduleOutcome]) -> Conclusion:
-    """Return one verdict for several schedules. One that cannot happen to the application does not count."""
-    series, whole = Series(OF_SCENARIOS), Claim(ClaimKind.COMPLETE_RUN)
-    for outcome in outcomes:
-        if (result := outcome.result) is not None and outcome.not_applicable is None:
-            series.add(result.verdict, result.gaps, result.claims, outcome.name)
-        elif outcome.is_missed:
-            series.add("unknown", [NOT_TRIGGERED])
-    if left := next((outcome for outcome in outcomes if outcome.verdict == NOT_RUN), None):
-        whole.leave_open(Gap(GapKind.UNFINISHED, f"{left.name} was not run: {left.stopped}"))
-    return series.conclude([whole])
+@dataclass
+class ScenarioResults(ExecResult[ScenarioResult]):
+    """The result of several schedules, or of one run.
+
+    is_exact: the runs repeat exactly.
+    """
+
+    is_exact: bool = False
+
+    @classmethod
+    def of_reference(cls, plan: ApplicationPlan, watched: Watched) -> Self:
+        """Return the result of a command that has ended with its run without faults."""
+        run = watched.run
+        case = ScenarioResult(run.name, reported(run, watched.result, watched.seconds), run, is_reference=True)
+        return cls([case], is_exact=plan.is_exact)
+
+    def to_reduce(self) -> list[ScenarioResult]:
+        """If runs repeat exactly, each failure is repeated to prove that."""
+        is_interrupted = any(case.profile.is_interrupted for case in self.cases)
+        return self.having(State.FAILED) if self.is_exact and not is_interrupted else []
+
+    def _why_unfinished(self) -> str:
+        left = self.having(State.NOT_RUN)
+        return f"{left[0].name} was not run: {left[0].stopped}" if left else super()._why_unfinished()
 
 
 def require_applicable(plan: ApplicationPlan, schedules: Sequence[Schedule]) -> None:
@@ -190,7 +168,7 @@ class ScenarioSubject(ApplicationSubject):
         return f"{super().identity()} once with seed {self.seed}, aimed: {self.reference.profile is not None}"
 
     def untested(self, runs: int) -> str | None:
-        return None  # `combine` says it
+        return None  # `ExecResult.conclusion` says it
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         yield Round(
@@ -221,28 +199,29 @@ class ScenarioSubject(ApplicationSubject):
         run = self.reference.run_of(self.plan, schedule, self.seed, turn=self.seed)
         return run._replace(is_quiet=self.showing is None)
 
-    def outcomes(self, campaign: Campaign) -> list[ScheduleOutcome]:
+    def results(self, campaign: Campaign) -> ScenarioResults:
         """Return what has become of each schedule."""
-        results, outcomes = list(campaign.named.values()), []
+        outcomes, cases = list(campaign.named.values()), []
         for name, (schedule, not_applicable) in self.planned.items():
-            outcome = ScheduleOutcome(schedule.title, campaign.named.get(name), is_of_all=schedule.is_optional)
-            if outcome.result is None:
-                outcome.not_applicable = not_applicable or self._why_not_tried(schedule, results)
-                outcome.stopped = campaign.stopped
+            case = ScenarioResult(schedule.title, campaign.named.get(name), is_of_all=schedule.is_optional)
+            if case.outcome is None:
+                case.not_applicable = not_applicable or self._why_not_tried(schedule, outcomes)
+                case.stopped = campaign.stopped
             else:
-                outcome.run = with_faults_of(outcome.result, self._run_of(schedule))
-            if schedule.is_optional and outcome.profile.has_only_missed:
-                scenario, why = (
-                    SCENARIOS[schedule.name],
-                    why_not_applicable(schedule.name, self.plan, self._apis(results)),
-                )
-                may_not_apply = scenario.deletes_input or outcome.profile.has_finished
-                outcome.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
-                outcome.is_missed = why is None
-            outcomes.append(outcome)
-        return outcomes
+                case.run = with_faults_of(case.outcome, self._run_of(schedule))
+            if schedule.is_optional and case.profile.has_only_missed:
+                scenario = SCENARIOS[schedule.name]
+                why = why_not_applicable(schedule.name, self.plan, self._apis(outcomes))
+                may_not_apply = scenario.deletes_input or case.profile.has_finished
+                case.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
+                case.is_missed = why is None
+            cases.append(case)
+        is_unfinished = campaign.interrupted or any(case.state is State.NOT_RUN for case in cases)
+        return ScenarioResults(
+            cases, campaign.stopped if is_unfinished else None, self.plan.is_exact, campaign=campaign
+        )
 
-    def has_several_aims(self, results: Sequence[SeedOutcome] = ()) -> bool:
+    def _has_several_aims(self, results: Sequence[SeedOutcome]) -> bool:
         """Return whether these runs show several services, groups or dependencies, which each need their own run."""
         deployment, profile = self.plan.deployment, self.reference.profile
         parts = (
@@ -271,7 +250,7 @@ class ScenarioSubject(ApplicationSubject):
             return True
         return self.plan.needs_baseline or any(
             self.seed != 1
-            or self.has_several_aims(results)
+            or self._has_several_aims(results)
             or schedule.aim.label
             or SCENARIOS[schedule.name].outlasts_timeouts
             for schedule in self.schedules

@@ -184,6 +184,28 @@ def run_without_faults(
     return Watched(run, result, Reference(profile_of(result), twin, reads, effects), time.monotonic() - began_s)
 
 
+def can_build_on(plan: ApplicationPlan, watched: Watched, schedules: Sequence[Schedule]) -> bool:
+    """Return whether runs with faults can say anything, given the result of the run without faults.
+
+    Faults need a given schedule, or a step of the application to aim at, such as a commit. And that run must be valid:
+    otherwise a service may not have shown its work, and its cases would be missing. It may also be unknown only because
+    the machine was busy, unless later runs compare their output with it.
+    """
+    result, profile = watched.result, watched.reference.profile
+    is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
+    is_enough = is_busy and not (plan.needs_baseline or result.is_interrupted)
+    return bool(schedules or (profile and profile.points)) and (result.verdict == "valid" or is_enough)
+
+
+def never_valid(plan: ApplicationPlan, watched: Watched) -> Watched:
+    """Return the run without faults as a command's only result. No fault was tested, so VALID becomes UNKNOWN."""
+    if watched.result.verdict == "valid":
+        why = "the application neither wrote, fetched nor committed, so there is no step to aim a fault at"
+        watched = watched._replace(result=watched.result.with_gap(Gap(GapKind.FAULT_MISSED, why)))
+        plan.store(watched.result, watched.run.name)
+    return watched
+
+
 def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
     """Return whether a run is UNKNOWN only because this scenario did not happen."""
     if result is None or result.verdict != "unknown" or name not in result.report["application"]["missed_scenarios"]:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.running.exec_result import CaseResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.shrinking.exact_shrinking import (
     as_errors,
@@ -23,7 +23,6 @@ from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.harness.search.shrinking.reducer import Attempt, Reducer, Smaller, Tried, reduce_each
 from fencepost.histories.errors import InputError
@@ -92,19 +91,29 @@ def _guesses(
         yield Smaller(subset(faults, [index for index in near if index < len(faults)]), failure.run.only)
 
 
-def reduce_failures(campaign: Campaign, budget_s: float, shrinks: bool, watch: ProgressListener) -> dict[str, Reduced]:
-    """Repeat the first failure of each rule, and shrink it. No run starts later than `budget_s` after the first.
+def reduce_cases(
+    plan: ApplicationPlan,
+    cases: Sequence[CaseResult],
+    budget_s: float,
+    shrinks: bool,
+    watch: ProgressListener,
+    jobs: int,
+    errors: list[str],
+) -> None:
+    """Repeat and shrink the first broken rule of each failed case, and set its `reduced`. Ctrl-C ends all of it.
 
-    Ctrl-C ends all of it, with the results so far.
+    budget_s: for each case.
+    errors: gets a line for each whose shrinking an error has ended.
     """
-    subject = campaign.config.subject
-    assert isinstance(subject, ApplicationSubject)
-    failures = (
-        Failure(subject.plan, subject.repetition_of(first), rule, first.run_directory)
-        for rule, (first, *_) in list(campaign.failures_by_rule().items())[: subject.plan.reduced_rules]
-    )
-    reducers = (ApplicationReducer(failure, budget_s, watch, campaign.config.jobs) for failure in failures)
-    return {reducer.result.rule: reducer.result for reducer in reduce_each(reducers, shrinks, campaign.unwritten)}
+
+    def reducer_of(case: CaseResult) -> ApplicationReducer:
+        assert case.run is not None
+        assert case.outcome is not None
+        failure = Failure(plan, case.run._replace(is_quiet=True), str(case.outcome.first_rule), case.run_directory)
+        return ApplicationReducer(failure, budget_s, watch, jobs)
+
+    for case, reducer in zip(cases, reduce_each(map(reducer_of, cases), shrinks, errors), strict=False):
+        case.reduced = reducer.result
 
 
 class ApplicationReducer(Reducer[TriedApplication]):

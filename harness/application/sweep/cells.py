@@ -8,17 +8,16 @@ A program that dies of one error may mishandle the next of its class. So a case 
 
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
-from enum import StrEnum
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.series import OF_SCENARIOS, is_accepted, is_by_chance
 from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
+from fencepost.harness.application.running.exec_result import CaseResult, State
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
@@ -32,54 +31,12 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.suspects import unconfirmed
 
 
-class State(StrEnum):
-    """The result of one case of a sweep, the worst first."""
-
-    FAILED = "failed"
-    UNKNOWN = "unknown"
-    NOT_RUN = "not-run"
-    NOT_REACHED = "not-reached"
-    ACCEPTED = "accepted"
-    NOTED = "noted"
-    PASSED = "passed"
-
-    @property
-    def words(self) -> str:
-        """The state as it is written in a sentence, such as "not reached"."""
-        return self.replace("-", " ")
-
-
-@dataclass(slots=True)
-class Cell:
+class Cell(CaseResult):
     """A case of a sweep with its outcome, which is None until it has been run."""
 
-    case: SweepCase
-    outcome: SeedOutcome | None = None
-
-    @property
-    def state(self) -> State:
-        if (outcome := self.outcome) is None:
-            return State.NOT_RUN
-        if outcome.verdict != "unknown":
-            return State.PASSED if outcome.verdict == "valid" else State.FAILED
-        # Gaps are the reasons for UNKNOWN. Two are harmless: the fault was not triggered, or the run met a known bug of
-        # a client library that the user accepts with `--accept`.
-        if not is_by_chance(outcome.gaps, OF_SCENARIOS):
-            return State.UNKNOWN
-        if self.case.if_unstated:
-            return State.NOTED
-        return State.ACCEPTED if is_accepted(outcome.gaps) else State.NOT_REACHED
-
-    @property
-    def reason(self) -> str | None:
-        """Why the case has not passed, if it was run."""
-        if self.outcome is None or not self.outcome.violations:
-            return None if self.outcome is None else self.outcome.reason
-        return f"{self.outcome.violations[0].rule}: {self.outcome.violations[0].message}"
-
-    @property
-    def run_directory(self) -> str | None:
-        return None if self.outcome is None else self.outcome.run_directory
+    def __init__(self, case: SweepCase, outcome: SeedOutcome | None = None) -> None:
+        super().__init__(case.name, outcome, is_only_noted=bool(case.if_unstated))
+        self.case = case
 
     @property
     def _extra(self) -> Mapping[str, Any]:

@@ -9,20 +9,15 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.core.series import OF_SCENARIOS, Series
 from fencepost.checkers.kafka.application.rules import harm_rank
+from fencepost.harness.application.running.exec_result import ExecResult, State
 from fencepost.harness.application.sweep.cases import Area, Row, SweepCase
-from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.steps import ServiceStep
-from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.histories.text.plurals import count
 
-#: At most this share of the cases may be accepted or not reached.
-_MOST_SET_ASIDE = 1 / 3
 _SHOWN_NOTES = (NoteKind.HALTED, NoteKind.KEYLESS, NoteKind.OVERTAKEN, NoteKind.UNIQUE_KEYS, NoteKind.GROWING_QUEUE)
 
 
@@ -41,35 +36,30 @@ class CommonCause(NamedTuple):
         return f"{self.rule} after {self.area}" if self.area else f"{self.rule} by the known bug {self.client_bug}"
 
 
-@dataclass(slots=True)
-class Grid:
+@dataclass
+class Grid(ExecResult[Cell]):
     """All cases of a sweep with their outcomes.
 
-    stopped: why it ended early, or None.
     limits: what it leaves out, a phrase each.
     left: the cases of the first round that `--quick` leaves to the whole sweep.
     untried: the steps that its runs have shown, and that no case has failed.
     doubts: why it cannot be VALID even if all cases pass.
     """
 
-    cells: list[Cell] = field(default_factory=list)
-    stopped: str | None = None
+    most_set_aside = 1 / 3
+
     limits: list[str] = field(default_factory=list)
     left: list[SweepCase] = field(default_factory=list)
     untried: list[ServiceStep] = field(default_factory=list)
     doubts: list[str] = field(default_factory=list)
 
-    @property
-    def outcomes(self) -> list[SeedOutcome]:
-        return [cell.outcome for cell in self.cells if cell.outcome is not None]
-
     def having(self, state: State) -> list[Cell]:
         """Return the cases with this result. Those that are likeliest to find a bug come first."""
-        return sorted((cell for cell in self.cells if cell.state is state), key=lambda cell: cell.case.likelihood)
+        return sorted(super().having(state), key=lambda cell: cell.case.likelihood)
 
     def totals_words(self) -> str:
         """Return "2 failed, 1 not reached, 140 passed"."""
-        totals = Counter(cell.state for cell in self.cells)
+        totals = Counter(cell.state for cell in self.cases)
         return ", ".join(f"{totals[state]} {state.words}" for state in State if totals[state])
 
     def notes(self) -> list[str]:
@@ -97,8 +87,8 @@ class Grid:
 
     def rows(self) -> dict[Row, list[Cell]]:
         """Return the sweep's cases by row. Of each service, the rows of Kafka requests come first."""
-        services, rows = [cell.case.row.service for cell in self.cells], dict[Row, list[Cell]]()
-        for cell in self.cells:
+        services, rows = [cell.case.row.service for cell in self.cases], dict[Row, list[Cell]]()
+        for cell in self.cases:
             rows.setdefault(cell.case.row, []).append(cell)
         return {
             row: rows[row] for row in sorted(rows, key=lambda row: (services.index(row.service), not row.has_columns))
@@ -123,20 +113,10 @@ class Grid:
         by_harm = sorted(causes, key=lambda cause: harm_rank(cause.rule))
         return {cause: sorted(causes[cause], key=lambda cell: cell.case.area != cause.area) for cause in by_harm}
 
-    def conclusion(self) -> Conclusion:
-        """Return the verdict of the sweep. A case whose fault never hit is no evidence."""
-        series, whole = Series(OF_SCENARIOS, share=_MOST_SET_ASIDE), Claim(ClaimKind.COMPLETE_RUN)
-        for cell in [cell for cell in self.cells if cell.state is not State.NOTED] or self.cells:
-            if (outcome := cell.outcome) is not None:
-                series.add(outcome.verdict, outcome.gaps, outcome.claims, cell.case.name)
-        if self.stopped is not None:
-            whole.leave_open(Gap(GapKind.UNFINISHED, f"{self.stopped} after {count(len(self.outcomes), 'case')}"))
-        missed = next((cell for cell in self.having(State.NOT_REACHED) if cell.case.is_required), None)
-        if missed is not None:
-            whole.leave_open(Gap(GapKind.FAULT_MISSED, f"{missed.case.name} was not reached: {missed.reason}"))
-        for doubt in self.doubts:
-            whole.leave_open(Gap(GapKind.NOT_CHECKED, doubt))
-        return series.conclude([whole])
+    def _own_gaps(self) -> list[Gap]:
+        missed = [cell for cell in self.having(State.NOT_REACHED) if cell.case.is_required]
+        gaps = [Gap(GapKind.FAULT_MISSED, f"{cell.name} was not reached: {cell.reason}") for cell in missed[:1]]
+        return gaps + [Gap(GapKind.NOT_CHECKED, doubt) for doubt in self.doubts]
 
 
 def cause_of(cell: Cell) -> CommonCause:

@@ -51,7 +51,7 @@ def write_page(grid: Grid, path: Path) -> None:
         ],
         "columns": COLUMNS,
         "groups": [{"title": what, "headings": headings} for (what, _), headings in words.GROUPS.items()],
-        "legend": [words.legend(grid.cells), *words.explanations(grid.cells)],
+        "legend": [words.legend(grid.cases), *words.explanations(grid.cases)],
         "rows": [row._asdict() | {"cells": list(map(data_of, cells))} for row, cells in grid.rows().items()],
         "causes": [{"title": str(cause), "cells": list(map(data_of, cells))} for cause, cells in grid.causes().items()],
     }

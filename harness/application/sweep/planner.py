@@ -19,6 +19,7 @@ from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.places import Demand, Kind, is_for_failures
 from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.verdict import ApplicationResult
+from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import (
@@ -31,7 +32,7 @@ from fencepost.harness.application.sweep import (
     scripts,
 )
 from fencepost.harness.application.sweep.cases import Area, SweepCase
-from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.hints import hints_of
 from fencepost.harness.application.sweep.input_cases import Never
 from fencepost.harness.application.sweep.requests import Request, requests_in

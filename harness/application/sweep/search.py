@@ -55,7 +55,7 @@ class Sweep(ApplicationSubject):
             yield from self._quick_rounds(campaign, first)
             return
         yield self._round("sweep", self._chosen(first, self._causes_for_patterns(first)))
-        second = list(self.planner.second_round(self.grid(campaign).cells))
+        second = list(self.planner.second_round(self.grid(campaign).cases))
         if not campaign.count("invalid"):
             require_matches(self.patterns, [*first, *second], "application", "exec")
         yield self._round("sweep of the rarer requests", self._chosen(second))
@@ -63,7 +63,7 @@ class Sweep(ApplicationSubject):
     def _quick_rounds(self, campaign: Campaign, first: Sequence[SweepCase]) -> Iterator[Round]:
         cases = quick.within_budget([*first, *self.planner.loading_cases()], self.planner.hints)
         yield self._round("quick", quick.with_short_waits(cases, self.plan))
-        second = [case for case in self.planner.second_round(self.grid(campaign).cells) if not case.is_always_quick]
+        second = [case for case in self.planner.second_round(self.grid(campaign).cases) if not case.is_always_quick]
         if letters := quick.within_budget(second, (), quick.DEAD_LETTER_BUDGET):
             yield self._round("dead letters", [quick.shortened(case, self.plan) for case in letters])
 
@@ -79,8 +79,8 @@ class Sweep(ApplicationSubject):
         # What was not run after a failure is no reason for UNKNOWN.
         stopped = None if campaign.config.until_failure and campaign.found() else campaign.stopped
         if self.patterns:
-            return Grid(cells, stopped, limits)
-        return Grid(cells, stopped, limits, left, self.planner.untried(cells), self.planner.doubts())
+            return Grid(cells, stopped, limits, campaign=campaign)
+        return Grid(cells, stopped, limits, left, self.planner.untried(cells), self.planner.doubts(), campaign=campaign)
 
     def _round(self, title: str, cases: Sequence[SweepCase]) -> Round:
         new = {case.name: case for case in cases if case.name not in self._cases}

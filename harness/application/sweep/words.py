@@ -7,8 +7,9 @@ input, are listed below it. A mark that stands for several cases shows the worst
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.sweep.cases import COLUMNS, Row
-from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.cells import Cell
 
 _MARKS = {
     State.FAILED: "X",

@@ -11,7 +11,7 @@ from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.planned_faults import faults_to_json
 from fencepost.harness.application.results.profile import Profile
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.campaign import ApplicationSubject
+from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.shrinking import reduction
@@ -19,7 +19,7 @@ from fencepost.harness.application.shrinking.reduction import (
     ApplicationReducer,
     Failure,
     TriedApplication,
-    reduce_failures,
+    reduce_cases,
 )
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
@@ -55,7 +55,9 @@ def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
             1, "invalid", violations=[reported({"rule": "NoLostWrite"})], faults=json.dumps(faults_to_json(FAULTS))
         )
         campaign = Campaign(CampaignConfig(subject, 1, 1, 1, tmp_path), [failure])
-        return reduce_failures(campaign, budget_s, shrinks, NO_PROGRESS)["NoLostWrite"]
+        result = SeedResults(subject, campaign)
+        reduce_cases(subject.plan, result.to_reduce(), budget_s, shrinks, NO_PROGRESS, 1, campaign.unwritten)
+        return result.reduced["NoLostWrite"]
 
     return run
 

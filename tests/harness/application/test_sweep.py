@@ -30,10 +30,11 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
+from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep.cases import Area, Proof, Row, SweepCase
-from fencepost.harness.application.sweep.cells import Cell, State, run_case
+from fencepost.harness.application.sweep.cells import Cell, run_case
 from fencepost.harness.application.sweep.grid import Grid
 from fencepost.harness.application.sweep.hints import Hint
 from fencepost.harness.application.sweep.input_cases import UNUSUAL, read_never
@@ -291,7 +292,7 @@ def test_what_keeps_a_sweep_from_valid(planned: Planned) -> None:
 def test_failures_are_grouped_and_stay_on_the_screen(planned: Planned) -> None:
     restarts = {"Fetch:orders/kill-after": 1, "Fetch:orders/final-once": 1, "OffsetCommit:numbering/lost": 0}
     grid = Grid([Cell(case, planned.restart.outcome) for case in planned.cases.values()])
-    for cell in grid.cells:
+    for cell in grid.cases:
         if cell.case.name in restarts:
             cell.outcome = SeedOutcome(
                 1, "invalid", violations=[reported({"rule": "R"})], extra={"restarts": restarts[cell.case.name]}

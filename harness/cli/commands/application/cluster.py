@@ -47,8 +47,9 @@ def cluster(options: ApplicationOptions) -> int:
     from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
     from fencepost.harness.application.processes.command import TOKEN_URL
     from fencepost.harness.application.running.plan import RunCase
-    from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, reported
-    from fencepost.harness.cli.commands.application import output as application_output
+    from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults, reported
+    from fencepost.harness.cli.commands.application.flow import conclude
+    from fencepost.harness.cli.commands.application.output import scenario_writers
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.signals import interruptible
@@ -93,5 +94,6 @@ def cluster(options: ApplicationOptions) -> int:
         converse(live, Printer(sys.stderr if as_json else None))
     with ProgressDisplay() as progress:
         live.result(progress).store(live.store, "cluster", live.keeps_records)
-    result = reported(RunCase("cluster", options.seed), live.result(), time.monotonic() - began)
-    return application_output.conclude(None, [ScheduleOutcome("cluster", result)], options)
+    outcome = reported(RunCase("cluster", options.seed), live.result(), time.monotonic() - began)
+    result = ScenarioResults([ScenarioResult("cluster", outcome)])
+    return conclude(None, result, scenario_writers(result, has_program=False), options)

@@ -8,7 +8,7 @@ where runs repeat exactly.
 import sys
 import textwrap
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from fencepost.harness.application.deployment.description import Deployment
     from fencepost.harness.application.running.plan import ApplicationPlan
     from fencepost.harness.cli.commands.application.campaign import Extras
+    from fencepost.harness.cli.commands.application.flow import CaseKind
 
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
@@ -355,13 +356,10 @@ def _require_programs(deployment: "Deployment") -> None:
 def run_plan(plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extras | None" = None) -> int:
     """Run each schedule once, or a campaign. Print the verdict, write --junit, and return the exit code."""
     from fencepost.harness.application.dependencies.prepared import preparing_once
-    from fencepost.harness.application.running.series import NO_FAULTS
-    from fencepost.harness.cli.commands.application import campaign as application_campaign
-    from fencepost.harness.cli.commands.application import scenarios as application_scenarios
     from fencepost.harness.cli.commands.application.clock import on_its_clock, suggesting_skips
+    from fencepost.harness.cli.commands.application.flow import run_and_print
     from fencepost.harness.runtime.signals import interruptible
 
-    schedules = options.schedules
     if options.real_kafka:
         from fencepost.harness.cli.commands.application.real import on_real_kafka
 
@@ -377,21 +375,27 @@ def run_plan(plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extr
     if (instead := click.get_current_context().obj) is not None:
         return int(instead(plan))
     with interruptible(), suggesting_skips(plan, options), preparing_once():
-        if is_sweep(options):
-            from fencepost.harness.cli.commands.application import sweep as application_sweep
+        return run_and_print(_kind_of_cases(plan, options, extras))
 
-            return application_sweep.run_and_print(plan, options)
-        if not plan.deployment.has_undeclared_input:
-            refuse(["never"], "use it with --sweep or --quick")
-        if is_campaign(options):
-            return application_campaign.run_and_print(plan, schedules, options, extras or application_campaign.Extras())
-        # A failure in virtual time is shrunk without a campaign too.
-        allowed = (
-            "skip_waits",
-            "jobs",
-            "resume",
-            "until_failure",
-            *(("virtual_time", "shrinks", "budget") if plan.is_exact else ()),
-        )
-        refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
-        return application_scenarios.run_and_print(plan, schedules or [Schedule(NO_FAULTS, [])], options)
+
+def _kind_of_cases(
+    plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extras | None"
+) -> "CaseKind[Any, Any]":
+    """Return the sweep, the seeds or the scenarios that the options ask for. Raises InputError."""
+    from fencepost.harness.application.running.series import NO_FAULTS
+    from fencepost.harness.cli.commands.application.campaign import Extras, SeedKind
+    from fencepost.harness.cli.commands.application.scenarios import ScenarioKind
+
+    if is_sweep(options):
+        from fencepost.harness.cli.commands.application.sweep import SweepKind
+
+        return SweepKind(plan, options)
+    if not plan.deployment.has_undeclared_input:
+        refuse(["never"], "use it with --sweep or --quick")
+    if is_campaign(options):
+        return SeedKind(plan, options.schedules, options, extras or Extras())
+    # A failure in virtual time is shrunk without a campaign too.
+    of_exact_runs = ("virtual_time", "shrinks", "budget") if plan.is_exact else ()
+    allowed = ("skip_waits", "jobs", "resume", "until_failure", *of_exact_runs)
+    refuse([option.name for option in CAMPAIGN if option.name not in allowed], "use it with --runs")
+    return ScenarioKind(plan, options.schedules or [Schedule(NO_FAULTS, [])], options)

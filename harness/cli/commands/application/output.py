@@ -1,12 +1,12 @@
-"""The output of `fencepost exec` and `fencepost cluster`.
+"""The writers of `fencepost exec` with scenarios or a single run, and of `fencepost cluster`.
 
-An outcome is the result of one schedule: the run without faults (the reference), a scenario, or a file of faults. One
-outcome is printed in full. Several get a verdict on all, a list by verdict, and the details of the first that did not
+A case is the result of one schedule: the run without faults (the reference), a scenario, or a file of faults. One
+case is printed in full. Several get a verdict on all, a list by verdict, and the details of the first that did not
 pass. A failure is reduced if it was repeated and shrunk, and then its smallest run is shown.
 
 Lines are added to a `Screen` with a label and a `Rank`; it leaves out the lowest ranks if they do not fit. The `data`
-of a result is its JSON form. Its claims are what the run was to show, and its gaps are why it could not. An outcome
-`is_accepted` if it failed only by a known bug of a client that --accept names.
+of a result is its JSON form. Its claims are what the run was to show, and its gaps are why it could not. A case is
+*accepted* if it failed only by a known bug of a client that --accept names.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -21,128 +21,94 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.scenario_runs import ScheduleOutcome, combine
-from fencepost.harness.application.shrinking.reduction import ApplicationReducer, Failure
-from fencepost.harness.cli.commands.application.options import ApplicationOptions
-from fencepost.harness.cli.commands.common import ending
+from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults
+from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_data
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
 from fencepost.harness.results.terminal import guarantees, junit, output
-from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.search.results import Campaign
 from fencepost.histories.text.plurals import count
 
 
-def conclude(
-    plan: ApplicationPlan | None,
-    outcomes: Sequence[ScheduleOutcome],
-    options: ApplicationOptions,
-    is_table: bool = False,
-    done: Campaign | None = None,
-) -> int:
-    """Print one result, or that of several scenarios. Write --junit, and return the exit code.
+def scenario_writers(result: ScenarioResults, is_table: bool = False, has_program: bool = True) -> Writers:
+    """Return the writers of one run, or of several scenarios.
 
-    plan: None for `fencepost cluster`.
-    done: the campaign that has run them.
+    is_table: even one run is written as a list of runs.
+    has_program: False for `fencepost cluster`, which has no command that could test a fix.
     """
-    conclusion, resumed = combine(outcomes), done.resumed if done else 0
-
-    # `fencepost cluster` starts no program, so it has no command that could test a fix.
-    failed = [outcome for outcome in outcomes if plan is not None and outcome.verdict == "invalid"]
+    cases, conclusion, done = result.cases, result.conclusion(), result.campaign
+    is_table, resumed = is_table or len(cases) > 1, done.resumed if done else 0
+    failed = result.having(State.FAILED) if has_program else []
 
     def retests() -> Iterator[Retest]:
-        for outcome in failed:
-            shrunk = outcome.reduced.run_directory if outcome.reduced else None
-            yield Retest(_retest_command([outcome]), [_data(outcome)["run_directory"], shrunk])
+        for case in failed:
+            shrunk = case.reduced.run_directory if case.reduced else None
+            yield Retest(_retest_command([case]), [_data(case)["run_directory"], shrunk])
 
     def data() -> dict[str, Any]:
-        runs = list(map(_data, outcomes))
+        runs = list(map(_data, cases))
         whole = {"runs": runs, "resumed": resumed, "stopped": done and done.stopped}
         return {"verdict": conclusion.verdict, **conclusion.to_json(), **whole} if is_table else runs[0]
 
     def add_rows(screen: Screen) -> None:
         if is_table and screen.verbose:
-            _print_table(screen.page, outcomes, conclusion)
-        elif is_table or outcomes[0].data is None:
-            _add_scenarios(screen, outcomes, conclusion)
+            _print_table(screen.page, cases, conclusion)
+        elif is_table or cases[0].data is None:
+            _add_scenarios(screen, cases, conclusion)
         else:
-            _add_outcome(screen, outcomes[0], outcomes[0].is_reference)
+            _add_case(screen, cases[0], cases[0].is_reference)
         screen.listed("resumed", [count(resumed, "scenario")] if resumed else [])
         if done is not None and done.can_resume:
             screen.heading("To continue, repeat the command with --resume.")
         if failed:
             screen.retest(_retest_command(failed))
 
-    name, cases = "cluster" if plan is None else plan.name, partial(junit_cases, outcomes, conclusion)
-    unstored = [] if done else [_data(outcome)["unstored"] for outcome in outcomes]
-    shrink = partial(_reduce_exact_failures, plan, outcomes, options)
-    return ending.conclude(
-        ending.Results(
-            name, conclusion, data, add_rows, cases, campaign=done, shrink=shrink, unstored=unstored, retests=retests
-        ),
-        options,
-    )
+    return Writers(data, add_rows, partial(_junit_cases, cases, conclusion), retests)
 
 
-def _retest_command(failed: Sequence[ScheduleOutcome]) -> str:
+def _retest_command(failed: Sequence[ScenarioResult]) -> str:
     """Return the typed command for only these scenarios. A file of faults, or the run without any, needs all of it."""
-    names = [outcome.name for outcome in failed]
+    names = [case.name for case in failed]
     if all(name.partition(":")[0] in SCENARIOS for name in names):
         return narrowed_command(["--schedule", ",".join(names)], ["--schedule"])
     return narrowed_command()
 
 
-def _reduce_exact_failures(
-    plan: ApplicationPlan | None, outcomes: Sequence[ScheduleOutcome], options: ApplicationOptions
-) -> None:
-    """If runs repeat exactly, repeat each failure to prove that, and shrink it."""
-    if plan is None or not plan.is_exact or any(outcome.profile.is_interrupted for outcome in outcomes):
-        return
-    for outcome in outcomes:
-        if outcome.run is not None and outcome.result is not None and (rule := outcome.result.first_rule):
-            with ProgressDisplay() as watch:
-                failure = Failure(plan, outcome.run._replace(is_quiet=True), rule, outcome.result.run_directory)
-                outcome.reduced = ApplicationReducer(failure, options.budget / 1_000_000, watch).run(options.shrinks)
-            if outcome.reduced.interrupted:
-                return
-
-
-def _add_outcome(screen: Screen, outcome: ScheduleOutcome, is_named: bool) -> None:
+def _add_case(screen: Screen, case: ScenarioResult, is_named: bool) -> None:
     """Add the result of one run; of a failure that was shrunk, the smallest run."""
-    if (result := outcome.result) is None:
+    if (outcome := case.outcome) is None:
         return
     if is_named:
-        screen.heading(("without faults" if outcome.is_reference else outcome.name, "bold"))
-    if (data := outcome.data) is None:
-        screen.listed("unknown", [gap.message for gap in result.gaps])
+        screen.heading(("without faults" if case.is_reference else case.name, "bold"))
+    if (data := case.data) is None:
+        screen.listed("unknown", [gap.message for gap in outcome.gaps])
         return
-    shrunk = shrunk_data(outcome.reduced, result.run_directory)
-    summary.add_result(screen, shrunk or data, () if shrunk else outcome.profile.quoted_notes)
-    if outcome.reduced is not None:
-        add_reduced(screen, outcome.reduced)
+    shrunk = shrunk_data(case.reduced, outcome.run_directory)
+    summary.add_result(screen, shrunk or data, () if shrunk else case.profile.quoted_notes)
+    if case.reduced is not None:
+        add_reduced(screen, case.reduced)
     summary.add_stored(screen, shrunk or data)
 
 
-def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
+def _add_scenarios(screen: Screen, cases: Sequence[ScenarioResult], conclusion: Conclusion) -> None:
     """Add the verdict on several scenarios, the first that has this verdict unless it is VALID, and the others."""
     verdict = conclusion.verdict
-    _add_total(screen, outcomes, conclusion)
-    by_verdict: dict[str, list[ScheduleOutcome]] = {
+    _add_total(screen, cases, conclusion)
+    by_verdict: dict[str, list[ScenarioResult]] = {
         "invalid": [],
         "unknown": [],
         "valid": [],
         NOT_APPLICABLE: [],
         NOT_RUN: [],
     }
-    for outcome in outcomes:
-        if not outcome.is_accepted:
-            by_verdict[outcome.verdict].append(outcome)
-    accepted = ", ".join(outcome.name for outcome in outcomes if outcome.is_accepted)
+    for case in cases:
+        if case.state is not State.ACCEPTED:
+            by_verdict[case.verdict].append(case)
+    accepted = ", ".join(case.name for case in cases if case.state is State.ACCEPTED)
     screen.listed("accepted", [f"{accepted} (a known bug of a client)"] if accepted else [])
     for label, name in (("failed", "invalid"), ("unknown", "unknown")):
         causes = _by_reason(by_verdict[name])
@@ -151,17 +117,17 @@ def _add_scenarios(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusi
     screen.listed("passed", [passed] if (passed := _by_reason(by_verdict["valid"])) else [], shown)
     not_run = _by_reason([*by_verdict[NOT_RUN], *by_verdict[NOT_APPLICABLE]])
     screen.listed("not run", [not_run] if not_run else [], Shown.ALWAYS if verdict == "unknown" else shown)
-    _add_triggered(screen, outcomes)
-    _add_left_to_sweep(screen, outcomes, verdict)
-    runs = list(map(_data, outcomes))
+    _add_triggered(screen, cases)
+    _add_left_to_sweep(screen, cases, verdict)
+    runs = list(map(_data, cases))
     refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
     if verdict == "valid":
-        _add_totals(screen, [_data(outcome) for outcome in by_verdict["valid"]], refusals)
+        _add_totals(screen, [_data(case) for case in by_verdict["valid"]], refusals)
         output.add_unchecked(screen, verdict, conclusion.claims)
-    elif first := next((outcome for outcome in by_verdict[verdict] if outcome.result is not None), None):
+    elif first := next((case for case in by_verdict[verdict] if case.outcome is not None), None):
         own = _data(first)["application"]["refusals"]
         output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
-        _add_outcome(screen, first, is_named=True)
+        _add_case(screen, first, is_named=True)
         for other in by_verdict[verdict][1:]:
             if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
                 screen.command("others", replay)
@@ -182,21 +148,21 @@ def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Col
     add_durations(screen, about)
 
 
-def _by_reason(outcomes: Iterable[ScheduleOutcome]) -> str:
+def _by_reason(cases: Iterable[ScenarioResult]) -> str:
     """Return "zombie, rebalance (NoDuplicate); deploy (the command failed)"."""
     names: dict[str, list[str]] = {}
-    for outcome in outcomes:
-        names.setdefault(_why(outcome), []).append(outcome.name)
+    for case in cases:
+        names.setdefault(_why(case), []).append(case.name)
     return "; ".join(", ".join(same) + (f" ({reason})" if reason else "") for reason, same in names.items())
 
 
-def _add_total(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
-    verdicts = [outcome.verdict for outcome in outcomes]
+def _add_total(screen: Screen, cases: Sequence[ScenarioResult], conclusion: Conclusion) -> None:
+    verdicts = [case.verdict for case in cases]
     left_out, verdict = verdicts.count(NOT_APPLICABLE), conclusion.verdict
     faults = f" {guarantees.faults_words(guarantees.faults_in(conclusion.claims))}" if verdict == "valid" else ""
     screen.heading(
         (verdict.upper(), output.COLOURS[verdict]),
-        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed{faults}",
+        f": {verdicts.count('valid')} of {count(len(cases) - left_out, 'scenario')} passed{faults}",
         guarantees.unchecked_words(conclusion.claims),
         f"; {left_out} not applicable." if left_out else ".",
     )
@@ -205,56 +171,54 @@ def _add_total(screen: Screen, outcomes: Sequence[ScheduleOutcome], conclusion: 
         screen.listed("unknown", [gap.message for gap in conclusion.gaps])
 
 
-def _add_left_to_sweep(screen: Screen, outcomes: Sequence[ScheduleOutcome], verdict: Verdict) -> None:
+def _add_left_to_sweep(screen: Screen, cases: Sequence[ScenarioResult], verdict: Verdict) -> None:
     """After `--schedule all`, say what even that has not tried."""
-    if any(outcome.is_of_all for outcome in outcomes):
+    if any(case.is_of_all for case in cases):
         left = "each request's errors, unusual input, moved partitions (--sweep)"
         screen.listed("not tried", [left])
 
 
-def _add_triggered(screen: Screen, outcomes: Sequence[ScheduleOutcome]) -> None:
+def _add_triggered(screen: Screen, cases: Sequence[ScenarioResult]) -> None:
     """If the application reached the trigger of only some scenarios, add the option that selects those."""
-    applicable = [outcome for outcome in outcomes if outcome.verdict != NOT_APPLICABLE]
-    happened = [outcome.name for outcome in applicable if not _is_not_triggered(_data(outcome))]
+    applicable = [case for case in cases if case.verdict != NOT_APPLICABLE]
+    happened = [case.name for case in applicable if not _is_not_triggered(_data(case))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
         screen.listed("advice", [advice])
 
 
-def _print_table(page: Printer, outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> None:
+def _print_table(page: Printer, cases: Sequence[ScenarioResult], conclusion: Conclusion) -> None:
     """Print every run in full, then a table of all."""
-    for outcome in outcomes:
-        _add_outcome(screen := Screen(page, verbose=True), outcome, is_named=True)
+    for case in cases:
+        _add_case(screen := Screen(page, verbose=True), case, is_named=True)
         screen.show()
-        if outcome.result is not None:
+        if case.outcome is not None:
             page.line()
     page.table(
         ("scenario", "verdict", "why"),
         [
             (
-                outcome.name,
-                outcome.verdict.replace("-", " ")
-                if outcome.verdict in (NOT_APPLICABLE, NOT_RUN)
-                else outcome.verdict.upper(),
-                _why(outcome),
+                case.name,
+                case.verdict.replace("-", " ") if case.verdict in (NOT_APPLICABLE, NOT_RUN) else case.verdict.upper(),
+                _why(case),
             )
-            for outcome in outcomes
+            for case in cases
         ],
     )
     page.line()
-    _add_total(screen := Screen(page, verbose=True), outcomes, conclusion)
-    _add_triggered(screen, outcomes)
-    _add_left_to_sweep(screen, outcomes, conclusion.verdict)
+    _add_total(screen := Screen(page, verbose=True), cases, conclusion)
+    _add_triggered(screen, cases)
+    _add_left_to_sweep(screen, cases, conclusion.verdict)
     screen.show()
 
 
-def _data(outcome: ScheduleOutcome) -> dict[str, Any]:
+def _data(case: ScenarioResult) -> dict[str, Any]:
     """A scenario that was not run has the fields that programs read of every run."""
-    about = {"scenarios": [outcome.name]} | {
+    about = {"scenarios": [case.name]} | {
         name: [] for name in ("faults", "failures", "notes", "refusals", "missed_scenarios")
     }
-    gaps = outcome.result.gaps if outcome.result else []
-    data = outcome.data or {
+    gaps = case.outcome.gaps if case.outcome else []
+    data = case.data or {
         "violations": [],
         "claims": [],
         "gaps": [gap.to_json() for gap in gaps],
@@ -262,10 +226,10 @@ def _data(outcome: ScheduleOutcome) -> dict[str, Any]:
         "application": about,
         **dict.fromkeys(("run_directory", "replay", "unstored")),
     }
-    if outcome.result is not None:  # JSON, from which a resumed result is read, has only the text of a note
-        data = data | {"application": data["application"] | {"notes": outcome.result.notes}}
-    data = data if outcome.reduced is None else data | {"shrunk": outcome.reduced.to_data()}
-    return {"schedule": outcome.name, **data, "verdict": outcome.verdict, "not_applicable": outcome.not_applicable}
+    if case.outcome is not None:  # JSON, from which a resumed result is read, has only the text of a note
+        data = data | {"application": data["application"] | {"notes": case.outcome.notes}}
+    data = data if case.reduced is None else data | {"shrunk": case.reduced.to_data()}
+    return {"schedule": case.name, **data, "verdict": case.verdict, "not_applicable": case.not_applicable}
 
 
 def _is_not_triggered(data: dict[str, Any]) -> bool:
@@ -274,9 +238,9 @@ def _is_not_triggered(data: dict[str, Any]) -> bool:
     return bool(about["missed_scenarios"]) and not violations_in(data) and not about["failures"]
 
 
-def _why(outcome: ScheduleOutcome) -> str:
-    data = _data(outcome)
-    if why := outcome.not_applicable or outcome.stopped:
+def _why(case: ScenarioResult) -> str:
+    data = _data(case)
+    if why := case.not_applicable or case.stopped:
         return why
     if violations_in(data):
         return ", ".join(rules(violations_in(data)))
@@ -294,25 +258,25 @@ def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
     return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
 
 
-def junit_cases(outcomes: Sequence[ScheduleOutcome], conclusion: Conclusion) -> Iterator[junit.JunitCase]:
-    """Yield a case for each schedule."""
-    for outcome in outcomes:
-        data, seconds = _data(outcome), outcome.result.wall_seconds if outcome.result else 0
-        if outcome.result is None or outcome.not_applicable:
+def _junit_cases(cases: Sequence[ScenarioResult], conclusion: Conclusion) -> Iterator[junit.JunitCase]:
+    """Yield a JUnit case for each schedule."""
+    for case in cases:
+        data, seconds = _data(case), case.outcome.wall_seconds if case.outcome else 0
+        if case.outcome is None or case.not_applicable:
             yield junit.JunitCase(
-                outcome.name, junit.SKIPPED, f"{outcome.verdict.replace('-', ' ')}: {_why(outcome)}", seconds=seconds
+                case.name, junit.SKIPPED, f"{case.verdict.replace('-', ' ')}: {_why(case)}", seconds=seconds
             )
-        elif outcome.is_accepted and conclusion.verdict != "unknown":
-            yield junit.JunitCase(outcome.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
-        elif outcome.data is None:
-            yield junit.JunitCase(outcome.name, outcome.result.verdict, data["gaps"][0]["message"])
+        elif case.state is State.ACCEPTED and conclusion.verdict != "unknown":
+            yield junit.JunitCase(case.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
+        elif case.data is None:
+            yield junit.JunitCase(case.name, case.outcome.verdict, data["gaps"][0]["message"])
         else:
-            case = junit.case_of(outcome.name, data, data["replay"] or "the run was not stored", seconds)
-            yield case._replace(
-                details=(*case.details, *map(str, summary.details(data))),
-                notes=tuple(dict.fromkeys((*case.notes, *data["application"]["notes"]))),
+            of_run = junit.case_of(case.name, data, data["replay"] or "the run was not stored", seconds)
+            yield of_run._replace(
+                details=(*of_run.details, *map(str, summary.details(data))),
+                notes=tuple(dict.fromkeys((*of_run.notes, *data["application"]["notes"]))),
             )
-    if conclusion.verdict == "unknown" and all(outcome.verdict != "unknown" for outcome in outcomes):
+    if conclusion.verdict == "unknown" and all(case.verdict != "unknown" for case in cases):
         yield junit.JunitCase(
             "all scenarios", "unknown", conclusion.gaps[0].message
         )  # skipped cases would let the job pass

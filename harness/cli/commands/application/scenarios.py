@@ -1,55 +1,59 @@
-"""`fencepost exec` without `--runs` or `--sweep`: perhaps a run without faults, and then one for each schedule."""
+"""The cases of `fencepost exec` without `--runs` or `--sweep`: one run for each schedule."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.scenario_runs import ScenarioSubject, ScheduleOutcome, require_applicable
-from fencepost.harness.application.running.series import Reference, run_without_faults
-from fencepost.harness.cli.commands.application import campaign as application_campaign
-from fencepost.harness.cli.commands.application import output as application_output
+from fencepost.harness.application.running.scenario_runs import ScenarioResults, ScenarioSubject, require_applicable
+from fencepost.harness.application.running.series import Reference, Watched
+from fencepost.harness.cli.commands.application.flow import CaseKind, progress_of_run
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
+from fencepost.harness.cli.commands.application.output import scenario_writers
 from fencepost.harness.cli.commands.campaign.command import run_cases
+from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.options import typed_parameters
-from fencepost.harness.search.results import Campaign
+from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 
 
-def run_and_print(plan: ApplicationPlan, schedules: Sequence[Schedule], options: ApplicationOptions) -> int:
-    """Run each schedule once, print the verdict, write --junit, and return the exit code. Raises InputError."""
-    require_applicable(plan, schedules)
-    has_one_port = plan.deployment.cluster.port and not typed_parameters(["jobs"])
-    options = replace(options, jobs=1 if has_one_port else options.jobs or 1)
-    application_campaign.check_jobs(plan, options)
-    is_table, is_quiet = len(schedules) > 1, len(schedules) > 1 and not options.verbose
-    showing = partial(application_campaign.progress_of_run, options, is_quiet)
-    subject = ScenarioSubject(plan, Reference(), schedules, seed=options.seed, showing=None if is_quiet else showing)
-    # It also shows whether runs at once would share files, and gives exact runs the same input in all processes.
-    wants_reference = is_table and (options.jobs > 1 or (plan.is_exact and plan.deployment.setup is not None))
-    done = None if wants_reference or subject.needs_reference() else _run(subject, replace(options, jobs=1))
-    # A run may show several groups, of which it has hit only one.
-    if done is None or (not done.interrupted and subject.needs_reference(list(done.named.values()))):
-        files = application_campaign.changed_at()
-        watched = run_without_faults(plan, options.seed, showing, is_quiet)
-        subject = replace(subject, reference=watched.reference)
-        if not _can_build_on(watched.result, subject):
-            return application_output.conclude(plan, [ScheduleOutcome.of_reference(watched)], options, is_table)
-        jobs = application_campaign.possible_jobs(plan, options, files) if len(subject.planned) > 1 else 1
-        subject = replace(subject, showing=None) if jobs > 1 else subject
-        done = _run(subject, replace(options, jobs=jobs))
-    outcomes = subject.outcomes(done)
-    return application_output.conclude(plan, outcomes, options, is_table or len(outcomes) > 1, done)
+class ScenarioKind(CaseKind[ScenarioSubject, ScenarioResults]):
+    """Each schedule once. Raises InputError for one that cannot happen."""
 
+    def __init__(self, plan: ApplicationPlan, schedules: Sequence[Schedule], options: ApplicationOptions) -> None:
+        require_applicable(plan, schedules)
+        has_one_port = plan.deployment.cluster.port and not typed_parameters(["jobs"])
+        options = replace(options, jobs=1 if has_one_port else options.jobs or 1)
+        is_table = len(schedules) > 1
+        is_quiet = is_table and not options.verbose
+        super().__init__(plan, options, schedules, options.seed, is_quiet=is_quiet, is_table=is_table)
 
-def _run(subject: ScenarioSubject, options: ApplicationOptions) -> Campaign:
-    return run_cases(subject, options, is_here=subject.showing is not None)
+    def run_without_reference(self) -> ScenarioResults | None:
+        plan, subject = self.plan, self._subject(Reference())
+        # It also shows whether runs at once would share files, and gives exact runs the same input in all processes.
+        has_setup = plan.is_exact and plan.deployment.setup is not None
+        if (self.is_table and (self.options.jobs > 1 or has_setup)) or subject.needs_reference():
+            return None
+        done = run_cases(subject, replace(self.options, jobs=1), is_here=subject.showing is not None)
+        # A run may show several groups, of which it has hit only one.
+        has_missed_aims = not done.interrupted and subject.needs_reference(list(done.named.values()))
+        return None if has_missed_aims else subject.results(done)
 
+    def subject(self, watched: Watched) -> ScenarioSubject:
+        return self._subject(watched.reference)
 
-def _can_build_on(result: ApplicationResult, subject: ScenarioSubject) -> bool:
-    # After UNKNOWN, a service may not have shown its work, and its scenarios would wrongly seem not to apply.
-    may_lack_work = any(gap.kind.reported != GapKind.ENVIRONMENT for gap in result.run.gaps)
-    is_useless = subject.plan.needs_baseline or result.is_interrupted or (subject.has_several_aims() and may_lack_work)
-    return result.verdict == "valid" or (result.verdict == "unknown" and not is_useless)
+    def _subject(self, reference: Reference) -> ScenarioSubject:
+        showing = None if self.is_quiet else partial(progress_of_run, self.options, False)
+        return ScenarioSubject(self.plan, reference, self.schedules, seed=self.options.seed, showing=showing)
+
+    def can_run_at_once(self, subject: ScenarioSubject) -> bool:
+        return len(subject.planned) > 1
+
+    def run(
+        self, subject: ScenarioSubject, options: ApplicationOptions, room: ConcurrencyLimit | None
+    ) -> ScenarioResults:
+        subject = replace(subject, showing=None) if options.jobs > 1 else subject
+        return subject.results(run_cases(subject, options, subject.showing is not None, room))
+
+    def writers(self, result: ScenarioResults) -> Writers:
+        return scenario_writers(result, self.is_table)

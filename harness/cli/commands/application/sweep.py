@@ -1,4 +1,4 @@
-"""`fencepost exec --sweep`: the run without faults, the sweep, and its output.
+"""The cases of `fencepost exec --sweep`, and the writers of their result.
 
 The `SweepPlanner` of `application.sweep` makes the cases, and its `Grid` holds their results.
 
@@ -7,7 +7,6 @@ do not fit.
 """
 
 from collections.abc import Iterator, Sequence
-from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -15,29 +14,30 @@ from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.application.processes.footprint import watching_footprint
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
+from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.series import run_without_faults
+from fencepost.harness.application.running.series import Watched
 from fencepost.harness.application.sweep import words
-from fencepost.harness.application.sweep.cells import Cell, State
+from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.grid import CommonCause, Grid
 from fencepost.harness.application.sweep.page import write_page
 from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
 from fencepost.harness.application.sweep.search import Sweep
-from fencepost.harness.cli.commands.application import campaign as application_campaign
-from fencepost.harness.cli.commands.application import output as application_output
-from fencepost.harness.cli.commands.application.jobs import measured_jobs
+from fencepost.harness.cli.commands.application.campaign import check_options
+from fencepost.harness.cli.commands.application.flow import CaseKind
+from fencepost.harness.cli.commands.application.jobs import wanted_jobs
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.campaign.command import run_cases
-from fencepost.harness.cli.commands.common.ending import Results, conclude
+from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
+from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import FencepostError
@@ -50,56 +50,53 @@ _ROWS_ALONE, _ROWS_BESIDE_ONE, _ROWS_BESIDE_SEVERAL = 9, 6, 4
 _OF_WHOLE_SWEEP = ("--sweep", "--quick", "--case", "--time-limit")
 
 
-def run_and_print(plan: ApplicationPlan, options: ApplicationOptions) -> int:
-    """Run the sweep, print its verdict, write its page and --junit, and return the exit code. Raises InputError."""
-    refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
-    seed = options.seed
-    measures_jobs = not (options.jobs or plan.is_exact)
-    options = replace(options, jobs=application_campaign.wanted_jobs(plan, options))
-    application_campaign.check_options(plan, [], options)
-    # If the first run changes files in the working directory, parallel runs would share them.
-    files, showing = application_campaign.changed_at(), partial(application_campaign.progress_of_run, options, True)
-    with watching_footprint() if measures_jobs else nullcontext() as footprint:
-        watched = run_without_faults(plan, seed, showing, script=watching_script(plan.deployment))
-    if not application_campaign.can_go_on(plan, watched, []):
-        # The run without faults has not passed, or did nothing that a fault could hit.
-        return application_output.conclude(plan, [application_campaign.never_valid(plan, watched)], options)
-    planner = SweepPlanner(plan, watched.reference, watched.result, seed, plan.never)
-    sweep = Sweep(plan, watched.reference, planner=planner, seed=seed, patterns=options.cases, is_quick=options.quick)
-    if not sweep.patterns:
-        remark(*(hint.words for hint in planner.hints))
-    if measures_jobs:
-        jobs, limit = measured_jobs(plan, watched.result.record, footprint)
-    else:
-        jobs, limit = application_campaign.possible_jobs(plan, options, files), None
-    done = run_cases(sweep, replace(options, jobs=jobs), room=limit)
-    grid = sweep.grid(done)
-    # The repetition of one case leaves the page of the whole sweep alone.
-    name = "sweep-cases" if sweep.patterns else "quick" if sweep.is_quick else "sweep"
-    page = _stored_page(grid, plan.deployment.store / f"{name}.html")
-    conclusion = grid.conclusion()
-    data, add_rows = partial(_data, done, grid, conclusion, page), partial(_add_rows, done, grid, conclusion, page)
-    return conclude(
-        Results(
-            plan.name,
-            conclusion,
-            data,
-            add_rows,
-            partial(_junit_cases, grid, conclusion),
-            done,
-            retests=partial(_retests, grid),
-        ),
-        options,
-    )
+class SweepKind(CaseKind[Sweep, Grid]):
+    """The cases that follow from the requests of the reference run. Raises InputError for options that conflict."""
+
+    def __init__(self, plan: ApplicationPlan, options: ApplicationOptions) -> None:
+        refuse(["schedule", "runs", "first", "faults", "dask", "budget"], "a sweep chooses its own runs; leave it out")
+        check_options(plan, [], options)
+        super().__init__(
+            plan,
+            replace(options, jobs=wanted_jobs(plan, options)),
+            [],
+            options.seed,
+            watching_script(plan.deployment),
+            measures_jobs=not (options.jobs or plan.is_exact),
+        )
+
+    def subject(self, watched: Watched) -> Sweep:
+        plan, options, reference = self.plan, self.options, watched.reference
+        planner = SweepPlanner(plan, reference, watched.result, options.seed, plan.never)
+        if not options.cases:
+            remark(*(hint.words for hint in planner.hints))
+        return Sweep(
+            plan, reference, planner=planner, seed=options.seed, patterns=options.cases, is_quick=options.quick
+        )
+
+    def run(self, subject: Sweep, options: ApplicationOptions, room: ConcurrencyLimit | None) -> Grid:
+        return subject.grid(run_cases(subject, options, room=room))
+
+    def writers(self, result: Grid) -> Writers:
+        done, conclusion = result.campaign, result.conclusion()
+        assert done is not None
+        # The repetition of one case leaves the page of the whole sweep alone.
+        name = "sweep-cases" if self.options.cases else "quick" if self.options.quick else "sweep"
+        return Writers(
+            partial(_data, done, result, conclusion),
+            partial(_add_rows, done, result, conclusion),
+            partial(_junit_cases, result, conclusion),
+            partial(_retests, result),
+            partial(_store_page, done, result, self.plan.deployment.store / f"{name}.html"),
+        )
 
 
-def _stored_page(grid: Grid, path: Path) -> Path | None:
+def _store_page(done: Campaign, grid: Grid, path: Path) -> None:
     try:
         write_page(grid, path)
+        done.page = path
     except FencepostError as error:
-        output.warn_unstored([str(error)])
-        return None
-    return path
+        done.unwritten.append(str(error))
 
 
 def _repeat_line(cell: Cell) -> str:
@@ -118,10 +115,10 @@ def _retests(grid: Grid) -> list[Retest]:
     return [Retest(_repeat_line(cell), [cell.run_directory]) for cells in grid.causes().values() for cell in cells]
 
 
-def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None, screen: Screen) -> None:
+def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, screen: Screen) -> None:
     verdict, causes = conclusion.verdict, grid.causes()
     totals = (
-        f": {count(len(grid.cells), 'case')}: {grid.totals_words()}{guarantees.unchecked_words(conclusion.claims)}."
+        f": {count(len(grid.cases), 'case')}: {grid.totals_words()}{guarantees.unchecked_words(conclusion.claims)}."
     )
     several = f" The failures have {len(causes)} causes." if len(causes) > 1 else ""
     screen.heading((verdict.upper(), output.COLOURS[verdict]), totals, several)
@@ -143,9 +140,9 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | N
         screen.listed("checked", [f"{summary.totals_words(about)}, in {took}{resumed}"])
         summary.add_release(screen, about)
         add_durations(screen, about)
-    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cells], Shown.VERBOSE)
-    if page is not None:
-        screen.path("page", page)
+    screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cases], Shown.VERBOSE)
+    if done.page is not None:
+        screen.path("page", done.page)
     if done.can_resume:
         screen.heading("Cases are left. To continue, repeat the command with --resume.")
 
@@ -178,7 +175,7 @@ def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
     """Add the cases that neither passed nor failed: unknown, set aside by --accept, or never triggered."""
     decides_verdict = conclusion.verdict == "unknown"
     screen.listed("unknown", [gap.message for gap in conclusion.gaps])
-    unknown = next((cell for cell in grid.cells if cell.state is State.UNKNOWN), None)
+    unknown = next((cell for cell in grid.cases if cell.state is State.UNKNOWN), None)
     if decides_verdict and unknown is not None and unknown.outcome is not None:
         add_details(screen, unknown.outcome.details)
         screen.command("repeat", _repeat_line(unknown))
@@ -191,7 +188,7 @@ def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
             screen.listed(state.words, [f"{count(len(names), 'case') if names[1:] else names[0]}: {reason}"])
 
 
-def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None) -> dict[str, Any]:
+def _data(done: Campaign, grid: Grid, conclusion: Conclusion) -> dict[str, Any]:
     cases = [
         {
             "name": cell.case.name,
@@ -208,7 +205,7 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None)
             "elapsed_s": round(cell.outcome.wall_seconds, 3) if cell.outcome else None,
             "skip_waits": cell.outcome.extra.get("skip_waits") if cell.outcome else None,
         }
-        for cell in grid.cells
+        for cell in grid.cases
     ]
     causes = [
         {
@@ -225,13 +222,13 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion, page: Path | None)
         "stopped": done.stopped,
         "resumed": done.resumed,
         "not_checked": grid.limits,
-        "page": page and str(page),
+        "page": done.page and str(done.page),
     }
     return {"verdict": conclusion.verdict, **conclusion.to_json(), "cases": cases, "causes": causes, **ending}
 
 
 def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.JunitCase]:
-    for cell in grid.cells:
+    for cell in grid.cases:
         name, outcome = cell.case.name, cell.outcome
         if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED, State.NOTED):
             yield junit.JunitCase(

@@ -15,7 +15,7 @@ from fencepost.harness.cli.commands.campaign import export as campaign_export
 from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.cli.commands.campaign import page as campaign_page
 from fencepost.harness.cli.commands.campaign.command import campaign_config, run_with_progress
-from fencepost.harness.cli.commands.common.ending import Results, conclude
+from fencepost.harness.cli.commands.common.ending import Writers, conclude
 from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import RealReducer, reducer_of
@@ -56,9 +56,8 @@ def run_and_print(
         }
 
     add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_export.junit_cases, done, {})
-    return conclude(
-        Results("real", done.conclusion(), data, add_rows, junit_cases, done, shrink, store_page=store_page), options
-    )
+    writers = Writers(data, add_rows, junit_cases, store_page=store_page)
+    return conclude("real", done.conclusion(), writers, options, done, shrink)
 
 
 def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, RealReducer]:

@@ -1,0 +1,50 @@
+"""The verdict on the cases of `exec`, and which run without faults they can build on."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.application.deployment.scenarios import Schedule
+from fencepost.harness.application.running.exec_result import CaseResult, ExecResult
+from fencepost.harness.application.running.series import Reference, can_build_on
+from fencepost.harness.search.outcome import SeedOutcome
+
+PASSED = CaseResult("passed", SeedOutcome(1, "valid", claims=[Claim(ClaimKind.PIPELINE, confirmed=1)]))
+
+
+@pytest.mark.parametrize(
+    ("result", "verdict"),
+    [
+        (ExecResult([PASSED]), "valid"),
+        (ExecResult([PASSED, CaseResult("rebalance", None, not_applicable="it has no group")]), "valid"),
+        (ExecResult([PASSED, CaseResult("left", None)]), "unknown"),
+        (ExecResult([PASSED], stopped="interrupted"), "unknown"),
+        (ExecResult([CaseResult("rebalance", None, not_applicable="it has no group")]), "unknown"),
+        (ExecResult([CaseResult("failed", SeedOutcome(1, "invalid")), CaseResult("left", None)]), "invalid"),
+    ],
+)
+def test_exec_is_valid_only_if_every_applicable_case_has_passed(result: ExecResult, verdict: str) -> None:
+    assert result.conclusion().verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("kind", "needs_baseline", "is_interrupted", "expected"),
+    [
+        (GapKind.LATE_CLUSTER, False, False, True),
+        (GapKind.LATE_CLUSTER, True, False, False),
+        (GapKind.LATE_CLUSTER, False, True, False),
+        (GapKind.NOT_CHECKED, False, False, False),
+    ],
+)
+def test_cases_follow_an_unknown_reference_run_only_if_the_machine_was_busy(
+    kind: GapKind, needs_baseline: bool, is_interrupted: bool, expected: bool
+) -> None:
+    run = SimpleNamespace(gaps=[Gap(kind, "why")])
+    result = SimpleNamespace(verdict="unknown", run=run, is_interrupted=is_interrupted)
+    watched, plan = (
+        SimpleNamespace(result=result, reference=Reference()),
+        SimpleNamespace(needs_baseline=needs_baseline),
+    )
+    assert can_build_on(plan, watched, [Schedule("lost-ack", ["lost-ack"])]) is expected
