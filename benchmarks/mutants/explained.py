@@ -10,7 +10,7 @@ import random
 import re
 from collections.abc import Callable, Iterator
 from contextlib import closing, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -18,10 +18,11 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
+from fencepost.harness.results.runs.report import StoredAt
+from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.output import print_run
-from fencepost.harness.results.violations.reported import report_to_data
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, begin
 from fencepost.harness.simulation.execution.crash import drive
@@ -103,12 +104,12 @@ def _explained(code: LoadedCode, caught: Caught) -> Iterator[Explained]:
     if result.verdict != "invalid":  # later events cancelled the violation
         result = run(caught.spec, until_failure=True)
     explain(result)
-    data = report(result) | {"replay": "fencepost replay store/run", "run_directory": None}
+    report = replace(report_of(result), stored_at=StoredAt(replay="fencepost replay store/run"))
     with redirect_stdout(io.StringIO()) as printed:
-        print_run(result, data)
+        print_run(result, report)
     screen = printed.getvalue()
     assert not decides(result, switch, None, -2 * _TOLERANCE_US), "the run does not replay, so every step would count"
-    steps = next((one["steps"] for one in report_to_data(data)["violations"] if "experiments" in one), [])
+    steps = next((one["steps"] for one in report_to_data(report)["violations"] if "experiments" in one), [])
     shown = (
         number
         for number, step in enumerate(steps, 1)

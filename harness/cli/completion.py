@@ -85,13 +85,12 @@ def run_directories(context: click.Context) -> Iterable[str]:
 
 def broken_rules(context: click.Context) -> Iterable[str]:
     """Return the rules that the chosen run violated."""
-    from fencepost.harness.results.runs.loading import stored_results
+    from fencepost.harness.results.runs.loading import stored_report
     from fencepost.harness.results.runs.store import latest_run
-    from fencepost.harness.results.violations.reported import violations_in
 
     with contextlib.suppress(InputError):
-        results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))
-        return sorted({violation.rule for violation in violations_in(results)})
+        results = stored_report(context.params.get("run_dir") or latest_run(_store(context)))
+        return sorted({violation.rule for violation in results.violations})
     return []
 
 

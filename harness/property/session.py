@@ -60,7 +60,7 @@ class SessionSummary:
         self.set_aside += data["set_aside"]
         self.expected_failures += data["expected_failures"]
         self._faults += data["faults"]
-        self._claims.add(guarantees.claims_in(data))
+        self._claims.add(map(Claim.from_json, data["claims"]))
 
     def words(self, width: int | None) -> str:
         """Return the summary as text: the number of valid runs, and a line for each guarantee.

@@ -6,6 +6,7 @@ interrupted campaign resumes. A branch is a copy of the seed's run that goes on 
 
 import json
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -19,11 +20,12 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.violations.order import lowest_first
-from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.results.violations.reported import ReportedLoss, ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
 
 if TYPE_CHECKING:
+    from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.simulation.spec.spec import RunSpec
 
@@ -54,7 +56,7 @@ class SeedOutcome:
     replay: the command that repeats the stored run, if that is not `fencepost replay`.
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
-    private: like `extra`, but not written to the journal, because it may hold the user's records.
+    private: the run's whole report. It is not written to the journal, because it may hold the user's records.
     figures: with a plugin's change, the measures of its baseline and of its own run.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
@@ -64,7 +66,7 @@ class SeedOutcome:
     verdict: Verdict
     digest: str = ""
     violations: list[ReportedViolation] = field(default_factory=list)
-    excused: list[dict[str, Any]] = field(default_factory=list)
+    excused: Sequence[ReportedLoss] = ()
     coverage: Coverage = field(default_factory=Coverage)
     run_directory: str | None = None
     gaps: list[Gap] = field(default_factory=list)
@@ -87,7 +89,7 @@ class SeedOutcome:
     refusals: Counter[str] = field(default_factory=Counter)
     branch: "RunResult | None" = None
     case: str | None = None
-    private: dict[str, Any] | None = None
+    private: "RunReport | None" = None
     figures: Figures = field(default_factory=dict)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
@@ -155,6 +157,7 @@ class SeedOutcome:
         return {
             **data,
             "violations": [violation.to_data() for violation in self.violations],
+            "excused": [loss.to_data() for loss in self.excused],
             "spec": None,
             "result": None,
             "branch": None,
@@ -181,6 +184,7 @@ class SeedOutcome:
         )
         typed = {
             "violations": list(map(ReportedViolation.from_data, data.get("violations", ()))),
+            "excused": tuple(map(ReportedLoss.from_data, data.get("excused", ()))),
             "coverage": Coverage(**data["coverage"]),
             "away": away,
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),

@@ -266,7 +266,7 @@ class Campaign:
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
         rule, reason = outcome.first_rule, outcome.reason_kind
-        self.losses_by_design.update(loss["reason"] for loss in outcome.excused)
+        self.losses_by_design.update(loss.reason for loss in outcome.excused)
         if rule is not None:
             self.failing[rule] += 1
         self.broken.add(outcome)

@@ -17,9 +17,8 @@ from dataclasses import replace
 
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report, store_run
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.explorer import Explored, Explorer, worths
 from fencepost.harness.search.branching.rarity import Guidance
@@ -83,10 +82,10 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     _accept(config, result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
-        data = report(result, config.not_modelled)
+        report = report_of(result, config.not_modelled)
         outcome.digest = result.digest
-        outcome.violations = violations_in(data)
-        outcome.excused = data["excused"]  # losses by design
+        outcome.violations = report.violations
+        outcome.excused = report.losses_by_design
         outcome.coverage = result.coverage
         outcome.away = result.away  # downtime
         outcome.kernel_events = result.kernel_events
@@ -109,7 +108,7 @@ def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explor
         outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
         name_flaws(failure)
         _accept(config, failure, outcome)
-        outcome.violations = violations_in(report(failure, config.not_modelled))
+        outcome.violations = report_of(failure, config.not_modelled).violations
         outcome.branch = failure
     elif explored.gap is not None:
         # A branch has no result, for example because its process died.
@@ -128,7 +127,7 @@ def store_runs(config: CampaignConfig, outcome: SeedOutcome, own_suffix: str = "
             outcome.run_directory = None
             outcome.run_directory = str(store_run(result, config.store, config.not_modelled, result.spec.name + suffix))
             if not config.search_only:
-                outcome.unstored = report_failure(result, report(result, config.not_modelled))
+                outcome.unstored = report_failure(result, report_of(result, config.not_modelled))
         except StoreError as error:
             outcome.unstored = str(error)
         if outcome.unstored is not None and outcome.violations:

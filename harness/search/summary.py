@@ -32,7 +32,7 @@ def store_campaign(campaign: Campaign, overview: Overview | None = None) -> Path
     name = f"campaign-{tested}-{config.first}-to-{config.first + campaign.seeds - 1}"
     summary = {
         "format": FORMAT,
-        "written_by": written_by(),
+        "written_by": written_by()._asdict(),
         "options": {**options(config), "seeds": campaign.seeds},
         "verdict": campaign.verdict,
         "digest": campaign.digest,

@@ -16,7 +16,7 @@ from locations import FORMAT_1, ROOT
 from real_sandbox import why_not
 from skipped_waits import needs_skipping
 
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.search import soak as soaks
 from fencepost.histories.history import read_history
@@ -36,18 +36,18 @@ def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 @pytest.mark.parametrize("name", RUNS)
 def test_a_stored_run_can_be_read(name: str) -> None:
     directory = FORMAT_1 / name
-    spec, results = stored_spec(directory), stored_results(directory)
+    spec, report = stored_spec(directory), stored_report(directory)
     history = read_history(directory / "history.jsonl")
     assert (spec.mode, history.header["mode"]) == (name.partition("-")[0],) * 2
-    assert (history.finished, history.notes, history.digest) == (True, [], results["digest"])
-    assert len(history.events) == results["events"]
+    assert (history.finished, history.notes, history.digest) == (True, [], report.digest)
+    assert len(history.events) == report.events
     assert len(spec.workload or ()) == 14
 
 
 @pytest.mark.parametrize("name", RUNS)
 def test_a_stored_run_can_be_checked_replayed_and_converted(command: Command, name: str) -> None:
     code, out, _ = command("check", f"store/{name}", "--json")
-    assert (code, json.loads(out)["verdict"]) == (1, stored_results(FORMAT_1 / name)["verdict"])
+    assert (code, json.loads(out)["verdict"]) == (1, stored_report(FORMAT_1 / name).verdict)
     assert not [note for checker in json.loads(out)["checkers"] for note in checker["notes"] if "Error" in note]
     # The model may have changed since: then the stored run is shown, and the code is 2.
     code, out, _ = command("replay", f"store/{name}")

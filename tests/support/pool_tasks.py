@@ -13,6 +13,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.measurement import Outage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.violations.reported import ReportedLoss
 from fencepost.harness.runtime.pool import set_deadline
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.worker import Task
@@ -64,13 +65,13 @@ def fake_seed(item: Task) -> SeedOutcome:
         return replace(outcome, claims=claims_of(seed, violations=1))
     excused = (
         [
-            {
-                "rule": "NoAckedRecordLost",
-                "checker": "committed",
-                "reason": "last-replica-standing",
-                "message": "1 record",
-                "events": [],
-            }
+            ReportedLoss(
+                rule="NoAckedRecordLost",
+                checker="committed",
+                reason="last-replica-standing",
+                message="1 record",
+                events=[],
+            )
         ]
         if seed == 4
         else []

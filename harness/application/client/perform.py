@@ -11,6 +11,7 @@ from the `Transcript`. In a case of the sweep, one role runs alone.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from itertools import repeat
+from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
@@ -36,7 +37,7 @@ from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import NO_FAULTS
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.error_cases import ErrorClass, cases_by_title
@@ -125,14 +126,16 @@ class ClientResult(ApplicationResult):
     """
 
     exchanges: Sequence[Exchange] = ()
+    #: What the run has shown of the library, as the journal stores it.
+    extra: dict[str, Any] = field(default_factory=dict)
 
     @property
     def sightings(self) -> Sightings:
-        return Sightings([(f"seed {self.run.spec.seed}", self.report["extra"])])
+        return Sightings([(f"seed {self.run.spec.seed}", self.extra)])
 
     def add_rows(self, screen: Screen) -> None:
         ApplicationResult.add_rows(self, screen)
-        Table([self.report["extra"]]).add_rows(screen)
+        Table([self.extra]).add_rows(screen)
         self.sightings.add_rows(screen, self.verdict == "invalid")
 
 
@@ -248,15 +251,18 @@ def _explained(
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
     result = ClientResult(*(getattr(checked, attribute.name) for attribute in fields(checked)))
     result.exchanges = transcript.exchanges
-    violations = [violation for violation in violations_in(result.report) if violation.checker == ClientLibrary.name]
+    violations = [violation for violation in result.report.violations if violation.checker == ClientLibrary.name]
     if violations:
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in violations:
             evidence.explain(violation)
-    result.report["extra"] = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
-    result.report |= Table([result.report["extra"]]).to_data() | result.sightings.to_data()
+    result.extra = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
+    result.report.further_json = {"extra": result.extra} | Table([result.extra]).to_data() | result.sightings.to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
-    has_aborted = any(rule.name in result.report["extra"]["violated"] for rule in SURVIVES.values())
-    result.report["application"] |= {"failures": failures} if failures or has_aborted else {"output": []}
+    has_aborted = any(rule.name in result.extra["violated"] for rule in SURVIVES.values())
+    facts = result.report.application_facts
+    result.report.application = (
+        replace(facts, failures=failures) if failures or has_aborted else replace(facts, output=())
+    )
     return result

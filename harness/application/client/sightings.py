@@ -32,7 +32,7 @@ def sightings_of(result: ApplicationResult, waste: Sequence[Waste]) -> dict[str,
     return {
         "fatal_errors": list(fatal.values()),
         "waste": [episode._asdict() for episode in worst.values()],
-        "has_flaw": any(violation["reason"] == DELAYED_END.name for violation in result.report["excused"]),
+        "has_flaw": any(loss.reason == DELAYED_END.name for loss in result.report.losses_by_design),
     }
 
 

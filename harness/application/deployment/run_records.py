@@ -6,7 +6,6 @@ A `LiveClusterRecord` has them all. The verdict depends only on that and on the 
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from enum import StrEnum
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,6 +16,7 @@ from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.http_requests import HttpRequest
 from fencepost.harness.application.effects.observation import Observation
 from fencepost.harness.application.processes.records import ProcessRecord
+from fencepost.harness.results.runs.application_facts import Durations
 from fencepost.harness.wire.broker.census import Tallies
 from fencepost.harness.wire.codec.batches import ClientRecord
 
@@ -119,38 +119,6 @@ class Verification(NamedTuple):
     output: list[str]
     #: It stands for an assertion of a test.
     is_assertion: bool = False
-
-
-class Confirmation(StrEnum):
-    """The result of repeating in real time a run that has failed with `--skip-waits`."""
-
-    FAILED = "failed"
-    PASSED = "passed"
-    UNDECIDED = "undecided"
-    #: It was not repeated, because another failure of its cause has returned.
-    SAME_CAUSE = "same-cause"
-
-
-class Durations(NamedTuple):
-    """How long a run with `--skip-waits` took, on the programs' clock and on the real one.
-
-    clock_us: the run's duration on the clock of its programs.
-    real_us: its duration on the machine's clock.
-    real_rate_us: for how long the programs' clock could not jump. Both durations include this time.
-    reason: the main reason why it could not jump; None if that time was short.
-    may_mislead: the clock has jumped, and a program has called a server that keeps real time. Such a call can time out
-        without any fault.
-    confirmation: if `may_mislead` is set and the run has failed, the result of confirming that in real time.
-    rules: the rules that the run broke with skipped waits, if it was then repeated.
-    """
-
-    clock_us: int
-    real_us: int
-    real_rate_us: int
-    reason: str | None
-    may_mislead: bool = False
-    confirmation: Confirmation | None = None
-    rules: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,22 +4,18 @@ With that option, the tested programs get a clock that jumps ahead while all of 
 waits for something real, such as a database; `real_rate_us` is that time.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
-from fencepost.harness.application.deployment.run_records import Confirmation, Durations
+from fencepost.harness.results.runs.application_facts import ApplicationFacts, Confirmation
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.text.plurals import count
 
 
-def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
-    """Print how long these runs took with and without skipped waits, and why the clock could not always jump.
-
-    runs: the field `application` of each.
-    """
-    skipped = [Durations(**run["skip_waits"]) for run in runs if run.get("skip_waits")]
+def add_durations(screen: Screen, runs: Iterable[ApplicationFacts]) -> None:
+    """Print how long these runs took with and without skipped waits, and why the clock could not always jump."""
+    skipped = [run.skip_waits for run in runs if run.skip_waits]
     if not skipped:
         return
     clock_us, real_us = (
@@ -37,12 +33,9 @@ def add_durations(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
         )
 
 
-def confirmation_lines(run: Mapping[str, Any]) -> list[str]:
-    """Return the line that says that a failure with `--skip-waits` was confirmed in real time, if it was.
-
-    run: its field `application`.
-    """
-    match Durations(**run["skip_waits"]).confirmation if run.get("skip_waits") else None:
+def confirmation_lines(run: ApplicationFacts) -> list[str]:
+    """Return the line that says that a failure with `--skip-waits` was confirmed in real time, if it was."""
+    match run.skip_waits.confirmation if run.skip_waits else None:
         case Confirmation.FAILED:
             return ["in real time, because the program calls other servers"]
         case Confirmation.SAME_CAUSE:

@@ -1,22 +1,20 @@
 """Prints what became of the inputs of each pipeline, in one run or in many."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
+from itertools import chain
 
 from fencepost.checkers.core.outcomes import Outcome, OutcomeCount
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
 from fencepost.harness.results.terminal.screen import Screen
 
 _OUTCOME_WORDS = {Outcome.DIVERTED: "dead-lettered", Outcome.DROPPED: "dropped as allowed"}
 
 
-def add_outcomes(screen: Screen, runs: Iterable[Mapping[str, Any]]) -> None:
-    """Add a row for each pipeline, such as "orders: 190 processed to invoices, 10 skipped".
-
-    runs: the field `application` of each. That of an earlier version has no `outcomes`.
-    """
+def add_outcomes(screen: Screen, runs: Iterable[ApplicationFacts]) -> None:
+    """Add a row for each pipeline, such as "orders: 190 processed to invoices, 10 skipped"."""
     by_pipeline: dict[tuple[str, str], list[OutcomeCount]] = {}
-    for outcome_count in (OutcomeCount(**fields) for run in runs for fields in run.get("outcomes", ())):
+    for outcome_count in chain.from_iterable(run.outcomes for run in runs):
         by_pipeline.setdefault((outcome_count.service, outcome_count.pipeline), []).append(outcome_count)
     for (service, pipeline), counts in by_pipeline.items():
         source = pipeline.partition(":")[0]

@@ -110,7 +110,7 @@ def profile_of(result: ApplicationResult) -> Profile:
     return Profile(
         points=dict(points),
         partitions=tuple(sorted(used)),
-        apis=frozenset(result.report["application"]["requests_used"]),
+        apis=frozenset(result.report.application_facts.requests_used),
         timeouts_us=timeouts_us_of(requests),
         brokers=tuple(result.run.header.brokers),
         has_spare_broker=all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),

@@ -33,16 +33,15 @@ from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.records import disagreement, keys_of, outputs_of
 from fencepost.harness.application.results.story import nearest_error, story_lines
 from fencepost.harness.results.report.writing import CheckedRun, write_report
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.report import RunReport, StoredAt
+from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult, finish
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.violations.reported import (
-    ReportedViolation,
-    earliest_first,
-    report_to_data,
-    violations_in,
-)
+from fencepost.harness.results.violations.reported import ReportedViolation, earliest_first
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -52,18 +51,15 @@ from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.store import RECORDING, RESULTS, RunWriter, read_json
+from fencepost.histories.store import RECORDING, RunWriter
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppFetch, AppProduce
 
 
 @dataclass(slots=True)
 class ApplicationResult:
-    """The result of one run of an application.
+    """The result of one run of an application."""
 
-    report: like `data`, with the violations as objects.
-    """
-
-    report: dict[str, Any]
+    report: RunReport
     _run: RunResult
     _execution: WireExecution
     _record: LiveClusterRecord
@@ -136,13 +132,13 @@ class ApplicationResult:
 
     def with_clock(self, clock: ClockRecord) -> "ApplicationResult":
         """Return the same verdict with another record of the run's clock."""
-        data = self.report | {"application": self.report["application"] | _clock_data(clock)}
-        return replace(self, report=data, _record=replace(self._record, clock=clock))
+        report = replace(self.report, application=_with_clock(self.report.application_facts, clock))
+        return replace(self, report=report, _record=replace(self._record, clock=clock))
 
     def shown_violations(self) -> list[ReportedViolation]:
         """Return the violations for printing. One that the application has caused omits the brokers' events."""
         keeps_records = self._record.deployment.keeps_records  # they go into a journal
-        return summary.shown_violations(self.report if keeps_records else data_without_records(self.report))
+        return summary.shown_violations(self.report if keeps_records else without_records(self.report))
 
     def store(self, store: Path, name: str, with_records: bool, subject: str = "") -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
@@ -150,11 +146,11 @@ class ApplicationResult:
         Without the records, their keys and the output of the commands are not stored either.
         subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
         """
-        run, data = self._run, self.report
+        run, report = self._run, self.report
         with_records = with_records and self._execution.is_simulated  # they serve only a replay
         identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
-        data["application"] |= {"has_records": with_records, "identity": identity}
-        kept = data if with_records else data_without_records(data)
+        report.application = replace(report.application_facts, has_records=with_records, identity=identity)
+        kept = report if with_records else without_records(report)
         try:
             with RunWriter(
                 store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has_identity, identity)
@@ -164,12 +160,13 @@ class ApplicationResult:
                 if with_records:
                     for file, write in files.items():
                         writer.add(file, write)
-                directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
-            stored = {"run_directory": str(directory), "replay": output.replay_line(str(directory), with_records)}
-            data |= stored
-            write_report(CheckedRun(directory, kept | stored, run.header, run.events))
+                directory = writer.finish(
+                    report_to_data(kept), "fencepost replay" if with_records else "fencepost check"
+                )
+            report.stored_at = StoredAt(str(directory), output.replay_line(str(directory), with_records))
+            write_report(CheckedRun(directory, kept, run.header, run.events))
         except FencepostError as error:
-            data["unstored"] = str(error)
+            report.stored_at = StoredAt(report.run_directory, report.replay, str(error))
 
     def details(self) -> list[str]:
         """Return the keys of the records that the violations are about, and the end of the commands' output."""
@@ -181,7 +178,7 @@ class ApplicationResult:
 
     def quoted_notes(self) -> list[str]:
         """Return the notes on refused connections that a reason for UNKNOWN already quotes."""
-        reasons = zip(self._execution.gateway.first_refused(), self.report["application"]["refusals"], strict=False)
+        reasons = zip(self._execution.gateway.first_refused(), self.report.application_facts.refusals, strict=False)
         return [line for why, line in reasons if why in self._record.quoted_refusals]
 
     def words(self) -> str:
@@ -198,15 +195,15 @@ class ApplicationResult:
 
 def _has_identity(identity: str, directory: Path) -> bool:
     try:
-        return bool(read_json(directory / RESULTS)["application"]["identity"] == identity)
-    except (FencepostError, KeyError, TypeError):
+        return stored_report(directory).application_facts.identity == identity
+    except FencepostError:
         return False
 
 
-def data_without_records(data: dict[str, Any]) -> dict[str, Any]:
-    """Return a result without the record keys and the output of the application, which may be secret."""
-    violations = [violation.without_records() for violation in violations_in(data)]
-    return data | {"application": {**data["application"], "output": [], "waits": []}, "violations": violations}
+def without_records(report: RunReport) -> RunReport:
+    """Return a report without the record keys and the output of the application, which may be secret."""
+    violations = [violation.without_records() for violation in report.violations]
+    return replace(report, application=replace(report.application_facts, output=(), waits=()), violations=violations)
 
 
 def _fetched(events: Sequence[Event]) -> int:
@@ -237,9 +234,9 @@ def check_application(
         run = finish(
             make, final_header(execution, run_record, [*run_record.gaps, *limits, *fault_gaps]), events, watch=watch
         )
-        data = report(run)
+        report = report_of(run)
     checker_result = next(result for result in run.results if result.checker in OWN_CHECKERS)
-    for violation, (checker, original) in zip(violations_in(data), earliest_first(run.results), strict=True):
+    for violation, (checker, original) in zip(report.violations, earliest_first(run.results), strict=True):
         is_own = checker == checker_result.checker
         violation.client_bug = original.client_bug if is_own else None
         violation.keys = keys_of(execution, run_record, original.records if is_own else ())
@@ -248,46 +245,41 @@ def check_application(
         violation.logged = nearest_error(story, events, run_record)
         if violation.rule == VERIFIED.name and run_record.checks.verification is not None:
             violation.output = run_record.checks.verification.output
-    about = {
-        "pipelines": [pipeline.sides for pipeline in run_record.expected.pipelines],
-        "allow": list(run_record.expected.allow),
-        "expect": run_record.expected.expect,
-        "scenarios": [name for name, _ in run_record.faults.scenarios],
-        "missed_scenarios": missed,
-        "faults": list(run.coverage.faults),
-        "notes": _notes(execution, run_record, run, checker_result),
-        "samples": {feed.topic: feed.samples.reading for feed in run_record.setup.feeds if feed.samples},
-        "refusals": execution.gateway.refusals(),
-        "outcomes": [outcome._asdict() for outcome in checker_result.outcomes],
-        "checked": checker_result.covered,
-        "not_checked": checker_result.not_covered,
-        "failures": list(run_record.failures),
-        "output": list(run_record.output),
-        "waits": run_record.processes.waits,
-        "services": [service.name for service in run_record.deployment.instances if service.name],
-        "restarts": run_record.processes.restarts,
-        **_traffic(events[run_record.application_span]),
-        "requests": execution.gateway.requests.total(),
-        "requests_used": sorted(run_record.used_apis),
-        "faults_from_us": run_record.faults.from_us,
-        "real_kafka": None if execution.is_simulated else execution.header.release,
-        "kafka_version": execution.wire_spec.release.name if execution.is_simulated else execution.header.release,
-        "missing_fixes": model_of(execution.spec).missing_fixes if execution.is_simulated else None,
-        **_clock_data(run_record.clock),
-        "not_connected": run_record.not_connected,
-        "max_lag_us": lag.max_us,
-        "stalled_us": lag.skipped_us,
-    }
-    data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
-    return ApplicationResult(data, run, execution, run_record, lag)
+    about = ApplicationFacts(
+        pipelines=[pipeline.sides for pipeline in run_record.expected.pipelines],
+        allow=list(run_record.expected.allow),
+        expect=run_record.expected.expect,
+        scenarios=[name for name, _ in run_record.faults.scenarios],
+        missed_scenarios=missed,
+        faults=list(run.coverage.faults),
+        notes=_notes(execution, run_record, run, checker_result),
+        samples={feed.topic: feed.samples.reading for feed in run_record.setup.feeds if feed.samples},
+        refusals=execution.gateway.refusals(),
+        outcomes=checker_result.outcomes,
+        checked=checker_result.covered,
+        not_checked=checker_result.not_covered,
+        failures=list(run_record.failures),
+        output=list(run_record.output),
+        waits=run_record.processes.waits,
+        services=[service.name for service in run_record.deployment.instances if service.name],
+        restarts=run_record.processes.restarts,
+        requests=execution.gateway.requests.total(),
+        requests_used=sorted(run_record.used_apis),
+        faults_from_us=run_record.faults.from_us,
+        real_kafka=None if execution.is_simulated else execution.header.release,
+        kafka_version=execution.wire_spec.release.name if execution.is_simulated else execution.header.release,
+        missing_fixes=model_of(execution.spec).missing_fixes if execution.is_simulated else None,
+        not_connected=run_record.not_connected,
+        max_lag_us=lag.max_us,
+        stalled_us=lag.skipped_us,
+    )
+    report.application = _with_clock(_with_traffic(about, events[run_record.application_span]), run_record.clock)
+    report.stored_at = StoredAt()
+    return ApplicationResult(report, run, execution, run_record, lag)
 
 
-def _clock_data(clock: ClockRecord) -> dict[str, Any]:
-    return {
-        "virtual_time": clock.is_virtual,
-        "skip_waits": clock.durations and clock.durations._asdict(),
-        "unsupported": clock.unsupported,
-    }
+def _with_clock(facts: ApplicationFacts, clock: ClockRecord) -> ApplicationFacts:
+    return replace(facts, virtual_time=clock.is_virtual, skip_waits=clock.durations, unsupported=clock.unsupported)
 
 
 def _notes(
@@ -306,8 +298,8 @@ def _notes(
     return notes + [note for note in checker_result.notes if note not in checker_result.gaps]
 
 
-def _traffic(events: Sequence[Event]) -> dict[str, int]:
-    """Count the application's records, commits and transactions, as fields of `--json`."""
+def _with_traffic(facts: ApplicationFacts, events: Sequence[Event]) -> ApplicationFacts:
+    """Add the numbers of the application's records, commits and transactions."""
     answers = [
         event
         for event in events
@@ -317,11 +309,12 @@ def _traffic(events: Sequence[Event]) -> dict[str, int]:
     ]
     produces = [event for event in answers if isinstance(event, AppProduce)]
     ends = [event.commit for event in answers if isinstance(event, AppEndTransaction) and event.type == OK]
-    return {
-        "acknowledged": sum(event.count_ for event in produces if event.type == OK),
-        "fetched": _fetched(events),
-        "unacknowledged_batches": sum(event.type != OK for event in produces),
-        "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
-        "transactions_committed": ends.count(True),
-        "transactions_aborted": ends.count(False),
-    }
+    return replace(
+        facts,
+        acknowledged=sum(event.count_ for event in produces if event.type == OK),
+        fetched=_fetched(events),
+        unacknowledged_batches=sum(event.type != OK for event in produces),
+        commits=sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
+        transactions_committed=ends.count(True),
+        transactions_aborted=ends.count(False),
+    )

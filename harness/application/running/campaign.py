@@ -8,7 +8,7 @@ takes. A schedule is a given list of faults, or a scenario: a named fault such a
 import hashlib
 import json
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
@@ -16,7 +16,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.harness.application.deployment.planned_faults import faults_from_json, faults_to_json
 from fencepost.harness.application.deployment.scenarios import COMMITTING, SCENARIOS, Schedule
 from fencepost.harness.application.results.load import was_only_late
-from fencepost.harness.application.results.summary import TOTALS, details
+from fencepost.harness.application.results.summary import details
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.exec_result import CaseResult, ExecResult
 from fencepost.harness.application.running.fingerprint import Fingerprint
@@ -29,6 +29,8 @@ from fencepost.harness.application.running.series import (
     run_aimed,
     why_not_applicable,
 )
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
+from fencepost.harness.results.runs.report_json import application_from_data, application_to_data
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
@@ -195,7 +197,7 @@ def run_in_worker(
             outcome.gaps = [NOT_TRIGGERED]
         if store_policy.stores(outcome) and not store_policy.is_remote:
             plan.store(result, run.name)
-    outcome.run_directory, outcome.unstored = result.report["run_directory"], result.report["unstored"]
+    outcome.run_directory, outcome.unstored = result.report.run_directory, result.report.unstored
     return replace(outcome, wall_seconds=time.monotonic() - began_s, cpu_seconds=time.process_time() - cpu_s)
 
 
@@ -231,7 +233,7 @@ def applicable(
 
 def outcome_of(run: RunCase, result: ApplicationResult) -> SeedOutcome:
     """Return what a worker reports of a run."""
-    data, about = result.report, result.report["application"]
+    report, about = result.report, result.report.application_facts
     kept = (
         "checked",
         "not_checked",
@@ -241,24 +243,29 @@ def outcome_of(run: RunCase, result: ApplicationResult) -> SeedOutcome:
         "real_kafka",
         "kafka_version",
         "missing_fixes",
-        *TOTALS,
+        *("acknowledged", "fetched", "commits", "transactions_committed", "transactions_aborted", "outcomes"),
     )
-    extra = {name: about[name] for name in (*kept, "outcomes")}
+    extra = {name: value for name, value in application_to_data(about).items() if name in kept}
     keeps_records = result.record.deployment.keeps_records  # the journal is in the store too
     return SeedOutcome(
         run.seed,
         result.run.verdict,
-        data["digest"],
+        result.run.digest,
         result.shown_violations(),
-        data["excused"],
+        report.losses_by_design,
         result.run.coverage,
         gaps=list(result.run.gaps) if result.verdict == "unknown" else [],
         claims=list(result.run.claims),
         virtual_us=result.run.end_us,
         faults=json.dumps(faults_to_json(run.faults)),
-        notes=about["notes"],
-        details=details(data) if keeps_records else [],
-        run_directory=data["run_directory"],
-        unstored=data["unstored"],
-        extra={"schedule": run.name, **extra, **data.get("extra", {})},
+        notes=list(about.notes),
+        details=details(report) if keeps_records else [],
+        run_directory=report.run_directory,
+        unstored=report.unstored,
+        extra={"schedule": run.name, **extra, **report.further_json.get("extra", {})},
     )
+
+
+def facts_of(outcomes: Iterable[SeedOutcome]) -> list[ApplicationFacts]:
+    """Return the facts that `outcome_of` has kept of each run. A case whose worker was lost has none."""
+    return [application_from_data(outcome.extra) for outcome in outcomes if outcome.extra]

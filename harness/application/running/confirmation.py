@@ -12,11 +12,11 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_records import ClockRecord, Confirmation, Durations
+from fencepost.harness.application.deployment.run_records import ClockRecord
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
+from fencepost.harness.results.runs.application_facts import Confirmation, Durations
 from fencepost.harness.results.violations.order import rules
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
@@ -121,7 +121,7 @@ def _undecided(
 
 
 def _rules(result: ApplicationResult) -> list[str]:
-    return rules(violations_in(result.report))
+    return rules(result.report.violations)
 
 
 def _noted(result: ApplicationResult, durations: Durations, how: Confirmation) -> ApplicationResult:

@@ -9,13 +9,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any, NamedTuple, Self
+from typing import NamedTuple, Self
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.deployment.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.results.profile import profile_of
-from fencepost.harness.application.results.verdict import ApplicationResult, data_without_records
+from fencepost.harness.application.results.verdict import ApplicationResult, without_records
 from fencepost.harness.application.running.aims import Aimed
 from fencepost.harness.application.running.campaign import ApplicationSubject, outcome_of, with_faults_of
 from fencepost.harness.application.running.exec_result import CaseResult, ExecResult, State
@@ -26,7 +26,8 @@ from fencepost.harness.application.running.series import (
     run_aimed,
     why_not_applicable,
 )
-from fencepost.harness.results.violations.reported import report_from_data, report_to_data
+from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.report_json import report_from_data, report_to_data
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
@@ -72,7 +73,7 @@ def reported(run: RunCase, result: ApplicationResult, seconds: float) -> SeedOut
         result.is_interrupted,
         result.quoted_notes(),
     )
-    kept = result.report if result.record.deployment.keeps_records else data_without_records(result.report)
+    kept = result.report if result.record.deployment.keeps_records else without_records(result.report)
     outcome.extra, outcome.private = {"seen": run_profile, "result": report_to_data(kept)}, result.report
     outcome.gaps, outcome.wall_seconds = list(result.run.gaps), seconds
     return outcome
@@ -96,12 +97,12 @@ class ScenarioResult(CaseResult):
         return _profile_in(self.outcome)
 
     @property
-    def data(self) -> dict[str, Any] | None:
-        """The run's result as `--json` has it; None if the schedule was not run, or its worker was lost."""
+    def report(self) -> RunReport | None:
+        """The run's report; None if the schedule was not run, or its worker was lost."""
         if self.outcome is None or "result" not in self.outcome.extra:
             return None
         if self.outcome.private is None:  # it was resumed from the journal
-            self.outcome.private = report_from_data(self.outcome.extra["result"])
+            self.outcome.private = report_from_data(self.outcome.extra["result"], "the journal")
         return self.outcome.private
 
 

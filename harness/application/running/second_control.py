@@ -45,7 +45,7 @@ def expected_effects(
     demands = plan.deployment.expected.effects
     if (stated := as_stated(first, demands)) is not None:
         return stated
-    if consumers[1:] and result.report["application"]["real_kafka"]:  # only simulated brokers can hold a consumer back
+    if consumers[1:] and result.report.application_facts.real_kafka:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
     run_record = _perform(plan, run, first, consumers, watch).record
     if consumers[1:] and plan.deployment.endpoints and not run_record.fed.accepted_ids:

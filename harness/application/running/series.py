@@ -208,6 +208,6 @@ def never_valid(plan: ApplicationPlan, watched: Watched) -> Watched:
 
 def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
     """Return whether a run is UNKNOWN only because this scenario did not happen."""
-    if result is None or result.verdict != "unknown" or name not in result.report["application"]["missed_scenarios"]:
+    if result is None or result.verdict != "unknown" or name not in result.report.application_facts.missed_scenarios:
         return False
     return all(gap.kind.reported == GapKind.FAULT_MISSED for gap in result.run.gaps)

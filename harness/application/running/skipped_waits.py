@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
 from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.run_records import ClockRecord, Durations, LiveClusterRecord
+from fencepost.harness.application.deployment.run_records import ClockRecord, LiveClusterRecord
 from fencepost.harness.application.processes.socket_holders import with_descendants
 from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -25,6 +25,7 @@ from fencepost.harness.application.running.confirmation import confirmed
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.application.skipping.clock import SkippingClock
 from fencepost.harness.application.skipping.support import library, why_unsupported
+from fencepost.harness.results.runs.application_facts import Durations
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import WireServer

@@ -57,7 +57,7 @@ def with_fewer_instances(
     may have triggered a fault. So each fault is fixed to the time at which it began, and to the node that it hit.
     """
     hosts = ApplicationHeader.of(result.run.header).hosts  # the node id of each instance
-    from_us = result.report["application"]["faults_from_us"]  # `at_us` counts from here
+    from_us = result.report.application_facts.faults_from_us or 0  # `at_us` counts from here
     # Old node id -> new one, or None if the instance is removed.
     new_ids: dict[int | None, int | None] = dict.fromkeys(hosts)
     new_ids.update((hosts[old], hosts[new]) for new, old in enumerate(instances))

@@ -68,7 +68,7 @@ def run_attempt(failure: Failure, attempt: Attempt) -> TriedApplication | None:
         if violation is not None and attempt.is_stored:
             plan.store(result, run.name.removesuffix(SHRUNK) + SHRUNK)
     injected = sorted(injected_faults(result.events))
-    tried = TriedApplication(violation, injected, result.report["digest"], result.report["run_directory"], difference)
+    tried = TriedApplication(violation, injected, result.run.digest, result.report.run_directory, difference)
     faults = [fault for fault in run.faults if isinstance(fault, Fault)]
     if violation is None or not (plan.is_exact and faults and len(faults) == len(run.faults)):
         return tried

@@ -23,7 +23,6 @@ from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.reach import why_not_reached
 from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
 from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import StorePolicy
@@ -135,7 +134,7 @@ def _run_for_note(plan: ApplicationPlan, case: SweepCase, store_policy: StorePol
 
 def _outcome_of(case: SweepCase, run: RunCase, result: ApplicationResult) -> SeedOutcome:
     # The first violation gives the cause, and the story.
-    violations_in(result.report).sort(key=lambda violation: (bool(violation.client_bug), harm_rank(violation.rule)))
+    result.report.violations.sort(key=lambda violation: (bool(violation.client_bug), harm_rank(violation.rule)))
     outcome = outcome_of(run, result)
     run_record = result.record
     outcome.extra |= {

@@ -43,7 +43,7 @@ def why_not_reached(case: SweepCase, result: ApplicationResult) -> str | None:
     """Return why a run has not tested its case of the sweep, as when its fault never hit; or None."""
     run_record, events = result.record, result.events
     instances = run_record.deployment.numbers_of(case.row.service)
-    if result.report["application"]["missed_scenarios"]:
+    if result.report.application_facts.missed_scenarios:
         return "the scenario did not happen"
     assert case.run.script is not None
     planned = len(case.run.faults) + sum(len(step.faults) for step in case.run.script.steps)

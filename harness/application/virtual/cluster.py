@@ -106,10 +106,11 @@ class VirtualCluster(DeployedCluster):
         Those must not change the verdict, because they would not in real time.
         """
         result = super().result(watch)
-        notes = result.report["application"]["notes"]
+        notes = list(result.report.application_facts.notes)
         for what in self.observed.unhandled[:_MOST_UNHANDLED]:
             if (note := f"{what} ended a task, a callback or a thread, and nothing handled it") not in notes:
                 notes.append(note)
+        result.report.application = replace(result.report.application_facts, notes=notes)
         return result
 
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> VirtualServer:

@@ -17,7 +17,7 @@ from typing import TypeVar
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine, read_lines
 from fencepost.harness.results.runs.replay import first_difference
 from fencepost.harness.wire.recording import Input, Kind, read_recording
@@ -40,9 +40,9 @@ def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[O
 
     lines: what the application printed. Raises InputError if the stored run cannot be read.
     """
-    stored = stored_results(run_directory)
-    if stored.get("digest") == result.report["digest"]:
-        is_same = stored.get("verdict") == result.verdict
+    stored = stored_report(run_directory)
+    if stored.digest == result.report.digest:
+        is_same = stored.verdict == result.verdict
         return None if is_same else "the application did the same, but the checking commands had other results"
     differences = list(_in_histories(read_history(run_file(run_directory, HISTORY)).events, list(result.events)))
     if (run_directory / RECORDING).is_file():

@@ -132,7 +132,8 @@ def _write_run(options: ConvertOptions) -> int:
     from fencepost.harness.results.report.perfetto import write_perfetto
     from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
     from fencepost.harness.results.report.shiviz import write_shiviz
-    from fencepost.harness.results.report.writing import read_with_results
+    from fencepost.harness.results.report.writing import read_with_report
+    from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import RUN, format_of
 
@@ -144,9 +145,13 @@ def _write_run(options: ConvertOptions) -> int:
         if to == PYTEST:
             _write(write_regression_test, spec_for_test(history), output)
         elif to == TEXT:
-            _write_text(read_with_results(history, {}), options)
+            _write_text(read_with_report(history, RunReport("unknown")), options)
         else:
-            _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
+            _write(
+                {"perfetto": write_perfetto, "shiviz": write_shiviz}[to],
+                read_with_report(history, RunReport("unknown")),
+                output,
+            )
     return 0
 
 

@@ -257,7 +257,7 @@ def _checked(plan: ApplicationPlan, run: RunCase, time: _TestTime) -> CoroutineR
             )
         )
     note_run(result.verdict, result.run.claims)
-    warn_of(result.report["application"]["notes"])
+    warn_of(result.report.application_facts.notes)
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 
 

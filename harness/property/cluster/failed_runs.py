@@ -15,7 +15,7 @@ from hypothesis import currently_in_test_context
 from fencepost.harness.property.context import context
 from fencepost.harness.results.report.writing import CheckedRun, write_report
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report, store_run
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.runtime.frameworks.of_hypothesis import current_example, is_final
 from fencepost.harness.verdict.explanation import explain
 from fencepost.histories.errors import FencepostError
@@ -39,7 +39,7 @@ def store_failed_run(result: RunResult, test: str) -> Path:
     directory = store_run(result, context.folder / context.store, name=_name(owner), test=owner)
     if is_shown():
         with suppress(FencepostError):  # the test's own failure matters more
-            write_report(CheckedRun(directory, report(result), result.header, result.events))
+            write_report(CheckedRun(directory, report_of(result), result.header, result.events))
     return context.store / directory.name
 
 
@@ -59,7 +59,7 @@ def store_failed_application(
     if context.folder != Path.cwd():
         store = context.folder / store
     result.store(store, _name(context.test), with_records, context.test)
-    return result.report["run_directory"]  # type: ignore[no-any-return]
+    return result.report.run_directory
 
 
 def _name(owner: str) -> str:

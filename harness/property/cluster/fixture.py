@@ -40,12 +40,11 @@ from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
-from fencepost.harness.results.analysis.skips import skip_line, skipped_faults
+from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.notes import checker_notes, losses_by_design
 from fencepost.harness.results.violations.order import lowest_first
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.execution.plugin_use import attribute_notes
@@ -219,9 +218,9 @@ class ClusterRun:
         return [
             *checker_notes(self.verdict, ((one.checker, one.notes) for one in result.results)),
             *(
-                Note.of(NoteKind.FAULT_SKIPPED, skip["kind"], f"skipped: {skip_line(skip)}")
+                Note.of(NoteKind.FAULT_SKIPPED, skip.kind, f"skipped: {skip.words()}")
                 for skip in skipped
-                if not faults[skip["fault"]].is_generated
+                if skip.fault is None or not faults[skip.fault].is_generated
             ),
             *losses_by_design(loss.reason for one in result.results for loss in one.excused),
             *attribute_notes(result.spec.plugins),
@@ -253,13 +252,13 @@ class ClusterRun:
 
         if is_shown():
             name_flaws(self.result)
-        spec, data = self.result.spec, report(self.result)
+        spec, report = self.result.spec, report_of(self.result)
         text = StringIO()
         page = Printer(text, context.width)
-        print_verdict(page, data)
-        if not violations_in(data):
-            page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)
-        events = (lowest_first(violations_in(data))[0].events if violations_in(data) else [])[-_SHOWN:]
+        print_verdict(page, report)
+        if not report.violations and report.run is not None:
+            page.listed("skipped", [skip.words() for skip in report.run.skipped[:_SHOWN]], 2)
+        events = (lowest_first(report.violations)[0].events if report.violations else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         page.listed("model", [] if spec.flaws is None else [model_of(spec).words()], 2)

@@ -58,7 +58,7 @@ class LiveCluster(live_cluster.LiveCluster):
             self.assert_valid()
         except AssertionError as error:
             return f"{error}It had faults, commands or pipelines. To accept any verdict, call its result()."
-        warn_of(self.result().report["application"]["notes"])
+        warn_of(self.result().report.application_facts.notes)
         return None
 
 

@@ -246,8 +246,8 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
                 pytrace=False,
             ) from None
     if live.last_result is not None and live.last_result.verdict == "valid":
-        about = live.last_result.report["application"]
-        notes = [note for note in about["notes"] if note not in about["refusals"]]  # the fixture warns of those
+        about = live.last_result.report.application_facts
+        notes = [note for note in about.notes if note not in about.refusals]  # the fixture warns of those
         warn_of(notes)
 
 

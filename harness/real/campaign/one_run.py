@@ -33,7 +33,6 @@ from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.system import linux, namespaces
 from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.terminal.notes import checker_notes
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.histories.errors import FencepostError
@@ -164,21 +163,22 @@ def _outcome(job: RealJob, notes: int) -> SeedOutcome:
         if job.has_own_servers:
             os.write(notes, bytes(cluster.sandbox.work) + b"\0")
 
-    with real_run(job.make_target(), job.request, job.store, note_folder, job.stored_name) as (result, data):
+    with real_run(job.make_target(), job.request, job.store, note_folder, job.stored_name) as (result, real):
+        report = real.report
         injected = sorted(injected_faults(result.events))
         return SeedOutcome(
             job.request.seed,
             result.verdict,
             digest=result.digest,
-            violations=violations_in(data),
-            excused=data["excused"],
+            violations=report.violations,
+            excused=report.losses_by_design,
             coverage=result.coverage,
-            run_directory=data["run_directory"],
-            replay=data.get("replay"),
-            unstored=data["unstored"],
+            run_directory=report.run_directory,
+            replay=report.replay,
+            unstored=report.unstored,
             gaps=list(result.gaps),
             claims=list(result.claims),
             faults=json.dumps([result.spec.schedule[index].to_data() for index in injected]),
             notes=checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results)),
-            extra={"phases": data["phases"], "left_behind": data["left_behind"]},
+            extra=real.campaign_data(),
         )

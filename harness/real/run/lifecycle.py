@@ -8,20 +8,22 @@ runs the clients, cleans up, checks the history and stores it.
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, store_logs
-from fencepost.harness.real.run.phases import phases_in
+from fencepost.harness.real.run.phases import PhaseCounts, phases_in
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.results.report.writing import report_failure
-from fencepost.harness.results.runs.run_report import report, store_run
+from fencepost.harness.results.runs.report import RunReport, StoredAt
+from fencepost.harness.results.runs.report_json import report_to_data
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
@@ -97,6 +99,28 @@ class RunRequest(NamedTuple):
     is_one_of_many: bool = False
 
 
+class RealReport(NamedTuple):
+    """The report of a run on real servers, with what only such a run has.
+
+    figures: the lines to print with the verdict, by label.
+    phases: those of an upgrade.
+    left_behind: what could not be removed from the user's cluster.
+    """
+
+    report: RunReport
+    figures: dict[str, list[str]]
+    phases: Sequence[PhaseCounts]
+    left_behind: Sequence[str]
+
+    def campaign_data(self) -> dict[str, Any]:
+        """Return the fields that a campaign's JSON has for each seed."""
+        return {"phases": list(map(asdict, self.phases)), "left_behind": list(self.left_behind)}
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the output of `--json`."""
+        return {**report_to_data(self.report), "figures": self.figures, **self.campaign_data()}
+
+
 def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> RunRequest:
     """Complete the seed and the duration from the schedule. Raises InputError if real servers cannot follow it."""
     check_duration(duration_us, "--duration")
@@ -128,7 +152,7 @@ def real_run(
     store: Path,
     announce: Callable[[RealCluster, RealRunSpec], None] = lambda *_: None,
     stored_name: Callable[[RealRunResult], str | None] = lambda result: result.spec.name,
-) -> Iterator[tuple[RealRunResult, dict[str, Any]]]:
+) -> Iterator[tuple[RealRunResult, RealReport]]:
     """Run the test and store it. Yield its result and its report. The process enters its own namespaces here.
 
     announce: is called before the servers start.
@@ -165,9 +189,9 @@ def real_run(
             named = named_kinds(request.selection) if request.faults is None and not request.is_one_of_many else []
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)
-        data = {**_stored(target, cluster, result, store, stored_name(result)), "left_behind": left}
-        yield result, data
-    warn_unstored([data["unstored"], "interrupted" if interrupted.is_set() else None])
+        report = _stored(target, cluster, result, store, stored_name(result))
+        yield result, RealReport(report, target.figures(result.header, result.events), phases_in(result.events), left)
+    warn_unstored([report.unstored, "interrupted" if interrupted.is_set() else None])
 
 
 def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> None:
@@ -183,19 +207,16 @@ def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> No
 
 def _stored(
     target: RealTarget, cluster: RealCluster, result: RealRunResult, store: Path, name: str | None
-) -> dict[str, Any]:
-    """Store the run with the servers' logs, and an HTML report if it failed. Return its report as plain data."""
-    data = report(result) | {"figures": target.figures(result.header, result.events), "run_directory": None}
-    data |= {"phases": list(map(asdict, phases_in(result.events))), "unstored": None}
-    if name is None:
-        return data
+) -> RunReport:
+    """Store the run with the servers' logs, and an HTML report if it failed. Return its report."""
+    report = report_of(result)
+    directory = replay = unstored = None
     try:
-        data["run_directory"] = str(store_run(result, store, name=name))
-        data["replay"] = result.spec.replay_command + (
-            "" if result.spec.is_reproduction else f" {shlex.quote(data['run_directory'])}"
-        )
-        store_logs(cluster, Path(data["run_directory"]), target.secrets)
-        data["unstored"] = report_failure(result, data)
+        if name is not None:
+            directory = str(store_run(result, store, name=name))
+            replay = result.spec.replay_command + ("" if result.spec.is_reproduction else f" {shlex.quote(directory)}")
+            store_logs(cluster, Path(directory), target.secrets)
+            unstored = report_failure(result, report)
     except StoreError as error:
-        data["unstored"] = str(error)
-    return data
+        unstored = str(error)
+    return replace(report, stored_at=StoredAt(directory, replay, unstored))

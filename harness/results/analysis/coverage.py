@@ -19,6 +19,9 @@ from fencepost.histories.text.plurals import count
 _TRANSACTIONS = {OK: "transactions_committed", FAIL: "transactions_aborted", INFO: "transactions_indeterminate"}
 
 
+_COUNTS = ("faults", "operations", "errors", "observations", "skips", "migrations", "checked")
+
+
 @dataclass(slots=True)
 class Coverage:
     """Counts for one run, or summed over many. Keys are in the order of their first occurrence.
@@ -44,7 +47,7 @@ class Coverage:
 
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
-        for counts in ("faults", "operations", "errors", "observations", "skips", "migrations", "checked"):
+        for counts in _COUNTS:
             for name, number in getattr(other, counts).items():
                 _count(getattr(self, counts), name, number)
         for kind, by_role in other.fault_roles.items():
@@ -69,6 +72,16 @@ class Coverage:
             "checked": dict(sorted(self.checked.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
         }
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> "Coverage":
+        """Read the result of `to_data`; an earlier release has fewer counts. Raises TypeError or ValueError."""
+        coverage = cls()
+        for counts in _COUNTS:
+            setattr(coverage, counts, dict(data.get(counts, {})))
+        coverage.fail_overs = data.get("controller_fail_overs", 0)
+        coverage.isr_changes, coverage.leader_changes = data.get("isr_changes", 0), data.get("leader_changes", 0)
+        return coverage
 
 
 def never_reached(

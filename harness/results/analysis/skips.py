@@ -6,7 +6,7 @@ Or it is never triggered. Its trigger is a time (`at_us`), or a failpoint in a n
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import NamedTuple
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -14,18 +14,33 @@ from fencepost.histories.text.durations import duration
 from fencepost.nemesis.core.faults import Fault
 
 
-def skipped_faults(
-    schedule: Sequence[Fault], events: Iterable[Event], heal_us: int, ended: bool
-) -> list[dict[str, Any]]:
-    """Return each skipped fault: its index in the schedule (`fault`), `kind`, `time_us` and `why`.
+class SkippedFault(NamedTuple):
+    """A fault that was not injected.
 
-    Faults that were never triggered come last and have no time.
+    fault: its index in the schedule.
+    time_us: None if it was never triggered.
+    """
+
+    fault: int | None
+    kind: str
+    time_us: int | None
+    why: str
+
+    def words(self) -> str:
+        """Return "fault 1 kill at 3 s: node 1 is down already"."""
+        when = "" if self.time_us is None else f" at {duration(self.time_us)}"
+        return f"fault {self.fault} {self.kind}{when}: {self.why}"
+
+
+def skipped_faults(schedule: Sequence[Fault], events: Iterable[Event], heal_us: int, ended: bool) -> list[SkippedFault]:
+    """Return each skipped fault. Those that were never triggered come last.
+
     heal_us: the end of the fault period.
     ended: whether the run reached its end. If it did not, untriggered faults are left out.
     """
     fault_events = [event for event in events if isinstance(event, ev.Injected)]
     skipped = [
-        {"fault": event.fault, "kind": event.f, "time_us": event.time_us, "why": event.error}
+        SkippedFault(event.fault, event.f, event.time_us, event.error)
         for event in fault_events
         if event.error is not None
     ]
@@ -33,7 +48,7 @@ def skipped_faults(
         return skipped
     begun = {event.fault for event in fault_events}
     never = [
-        {"fault": index, "kind": fault.kind, "time_us": None, "why": _untriggered_reason(fault, heal_us)}
+        SkippedFault(index, fault.kind, None, _untriggered_reason(fault, heal_us))
         for index, fault in enumerate(schedule)
         if index not in begun
     ]
@@ -49,12 +64,6 @@ def _untriggered_reason(fault: Fault, heal_us: int) -> str:
     after = f" after {trigger.after!r}" if trigger.after else ""
     since = f" from {duration(trigger.from_us)} on" if trigger.from_us else ""
     return f"{trigger.point} was not hit{often}{by}{after}{since} in the fault period"
-
-
-def skip_line(skip: Mapping[str, Any]) -> str:
-    """Format a skipped fault: "fault 1 kill at 3 s: node 1 is down already"."""
-    when = "" if skip["time_us"] is None else f" at {duration(skip['time_us'])}"
-    return f"fault {skip['fault']} {skip['kind']}{when}: {skip['why']}"
 
 
 def skip_counts(skips: Mapping[str, int]) -> list[str]:

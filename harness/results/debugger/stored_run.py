@@ -27,13 +27,13 @@ from fencepost.harness.results.runs.replay import (
     stored_execution,
     stored_spec,
 )
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.state_difference import add_state_differences
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import acts_during_run
-from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options, plugins_in
+from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
@@ -58,27 +58,26 @@ class StoredRun:
     def __init__(self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = ()) -> None:
         watch.begin(f"reading {run_directory}")
         loaded = load_run(run_directory)
-        results, history = loaded.results, loaded.history
+        report, history = loaded.report, loaded.history
         self.run_directory = run_directory
         self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins)
-        self.notes: list[str] = [*history.notes, *other_code(plugins_in(results), plugins)]
-        crash = results.get("crash")
-        if isinstance(crash, dict):
-            self.notes.append(f"the model crashed at the end of this run: {crash.get('error')}")
+        self.notes: list[str] = [*history.notes, *other_code(report.plugins, plugins)]
+        if report.crash is not None:
+            self.notes.append(f"the model crashed at the end of this run: {report.crash.error}")
         self.verdict: Verdict = loaded.verdict
-        self.reported = violations_in(results)
+        self.reported = report.violations
         self.violations = [violation.to_data() for violation in self.reported]
-        self.has_application = "application" in results
+        self.has_application = report.application is not None
         #: The simulator raised an exception in the stored run, so the same is expected of each replay.
-        self._crashes = crash is not None
-        model = model_of(results)
+        self._crashes = report.crash is not None
+        model = model_of(report)
         try:
-            execution = stored_execution(run_directory, results, plugins)
+            execution = stored_execution(run_directory, report, plugins)
             self.header = execution.header
             self.events: Sequence[Event] = execution.recorder.events
             self.checkpoints = Checkpoints()
             self.trace = Trace.of(execution)
-            self._run_whole(execution, results, watch)
+            self._run_whole(execution, report, watch)
         except Exception as error:
             if model == SAME or isinstance(error, FencepostError):
                 raise
@@ -90,7 +89,7 @@ class StoredRun:
         difference = first_difference(history.events, list(self.events))
         # If the stored history was cut short, the replay may go on beyond its end.
         if difference is not None and (history.finished or difference < len(history.events)):
-            self._blame_plugins(results, plugins)
+            self._blame_plugins(report, plugins)
             why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
             raise InputError(
                 f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
@@ -104,20 +103,20 @@ class StoredRun:
                 f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
             )
         # An earlier release stored only the digests of states that differ.
-        add_state_differences(self.reported, self.events, lambda: stored_execution(run_directory, results, plugins))
+        add_state_differences(self.reported, self.events, lambda: stored_execution(run_directory, report, plugins))
 
-    def _blame_plugins(self, results: dict[str, Any], plugins: Sequence[Plugin]) -> None:
+    def _blame_plugins(self, report: RunReport, plugins: Sequence[Plugin]) -> None:
         """Raise InputError if the plugins explain why the replay differs."""
-        if edits := other_code(plugins_in(results), plugins):
+        if edits := other_code(report.plugins, plugins):
             command = f"fencepost run --schedule {shlex.quote(str(self.run_directory))}{plugin_options(plugins)}"
             raise InputError(
                 f"{self.run_directory}: {edits[0]}, and the run differs; store the new one with `{command}`"
             )
-        if model_of(results) == SAME and acts_during_run(self.spec):
+        if model_of(report) == SAME and acts_during_run(self.spec):
             raise InputError(f"{self.run_directory}: the replay differs; {UNREPEATABLE}")
 
-    def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
-        stop_as_stored(execution, results)
+    def _run_whole(self, execution: Execution, report: RunReport, watch: ProgressListener) -> None:
+        stop_as_stored(execution, report)
         execution.with_progress(watch)
         self.checkpoints.offer(execution)
         try:

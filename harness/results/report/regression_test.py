@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Any
 
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
@@ -42,7 +42,7 @@ _ELSEWHERE = ("bugs", "flaws", "plugins", "sources")
 
 def spec_for_test(run_directory: Path) -> RunSpec:
     """Read the spec of a stored run. Raises InputError if a test cannot repeat that run."""
-    if "application" in stored_results(run_directory):
+    if stored_report(run_directory).application is not None:
         raise InputError(f"{run_directory}: this run tested a program; use the `retest` command of its result")
     spec = stored_spec(run_directory)
     if spec.user_rules and not spec.plugins:

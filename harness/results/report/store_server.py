@@ -20,11 +20,11 @@ from fencepost.harness.results.report.campaign.files import stored_campaign_page
 from fencepost.harness.results.report.campaign.summary import SUMMARIES
 from fencepost.harness.results.report.page import page
 from fencepost.harness.results.report.writing import report_page, stored_run
-from fencepost.harness.results.runs.loading import load_run, stored_results
+from fencepost.harness.results.runs.loading import load_run, stored_report
 from fencepost.harness.results.runs.recheck import recheck
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.store import stored_runs
-from fencepost.harness.results.violations.reported import violations_in
-from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
+from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import HISTORY, REPLAY, RESULTS, read_json, run_file
 from fencepost.histories.streamed_json import to_json_data
@@ -102,8 +102,8 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def _rechecked(run: Path) -> dict[str, Any]:
-    report = recheck(run)
-    return {"verdict": report["verdict"], "rules": _rules(report)}
+    report = recheck(run).report
+    return {"verdict": report.verdict, "rules": _rules(report)}
 
 
 def store_page(store: Path, runs: Mapping[str, Path]) -> str:
@@ -132,21 +132,18 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     """Return a run's row in the table. If the run cannot be read, the row has the error."""
     row = {"name": name, "stored": _time(run / REPLAY), "replay": f"fencepost replay {run}"}
     try:
-        results = stored_results(run)
-        plugins = plugins_in(results)
+        report = stored_report(run)
         verdict = _verdict(run, tuple(path.stat().st_ctime_ns for path in (run / RESULTS, run_file(run, HISTORY))))
     except FencepostError as error:
         return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "mode": "", "seed": ""}
-    coverage = results.get("coverage")
-    faults = coverage.get("faults") if isinstance(coverage, dict) else None
     return {
         **row,
         "verdict": verdict,
-        "rules": _rules(results) + changed_words(plugins),
-        "replay": f"fencepost replay {run}{plugin_options(plugins)}",
-        "mode": str(results.get("mode", "")),
-        "seed": results.get("seed", ""),
-        "faults": ", ".join(faults) if isinstance(faults, dict) else "",
+        "rules": _rules(report) + changed_words(report.plugins),
+        "replay": f"fencepost replay {run}{plugin_options(report.plugins)}",
+        "mode": report.mode or "",
+        "seed": "" if report.seed is None else report.seed,
+        "faults": ", ".join(report.run.coverage.faults) if report.run else "",
     }
 
 
@@ -156,8 +153,8 @@ def _verdict(run: Path, changed_ns: tuple[int, ...]) -> Verdict:
     return load_run(run).verdict
 
 
-def _rules(results: Mapping[str, Any]) -> str:
-    return ", ".join(dict.fromkeys(violation.rule for violation in violations_in(results)))
+def _rules(report: RunReport) -> str:
+    return ", ".join(dict.fromkeys(violation.rule for violation in report.violations))
 
 
 def _campaign_row(path: Path) -> dict[str, Any] | None:

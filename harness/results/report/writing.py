@@ -16,16 +16,16 @@ from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_execution
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.order import explained_first, lowest_first
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
-from fencepost.harness.simulation.spec.as_released import ReleaseModel
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED_WORDS
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
@@ -49,12 +49,11 @@ _REPORT = OutputKind("a report", REPORT_SIGNATURE)
 class CheckedRun:
     """A run with the result of its check.
 
-    results: as in `results.json`.
     notes: warnings about the history.
     """
 
     directory: Path
-    results: dict[str, Any]
+    report: RunReport
     header: Header
     events: Sequence[Event]
     notes: Sequence[str] = ()
@@ -64,16 +63,16 @@ def stored_run(run_directory: Path) -> CheckedRun:
     """Read a run with its stored results. Raises InputError or HistoryError."""
     if run_directory.name in ("", ".."):
         run_directory = run_directory.resolve()  # the directory's name is needed to find the original or shrunk run
-    results, history = load_run(run_directory)
+    report, history = load_run(run_directory)
     # An earlier release stored only the digests of states that differ.
-    add_state_differences(violations_in(results), history.events, lambda: stored_execution(run_directory, results))
-    return CheckedRun(run_directory, results, history.header, history.events, history.notes)
+    add_state_differences(report.violations, history.events, lambda: stored_execution(run_directory, report))
+    return CheckedRun(run_directory, report, history.header, history.events, history.notes)
 
 
-def read_with_results(history: Path, results: dict[str, Any]) -> CheckedRun:
-    """Read a history file or a run directory, and attach the given results. Raises HistoryError."""
+def read_with_report(history: Path, report: RunReport) -> CheckedRun:
+    """Read a history file or a run directory, and attach the given report. Raises HistoryError."""
     read = read_history(history_file(history))
-    return CheckedRun(history, results, read.header, read.events, read.notes)
+    return CheckedRun(history, report, read.header, read.events, read.notes)
 
 
 def write_report(run: CheckedRun, output: Path | None = None) -> Path:
@@ -98,15 +97,12 @@ def write_page(path: Path, text: str) -> Path:
     return path
 
 
-def report_failure(result: "RunResult", results: dict[str, Any]) -> str | None:
-    """Write the report of a stored run that is invalid. Return an error message if that fails, else None.
-
-    results: as in `results.json`.
-    """
+def report_failure(result: "RunResult", report: RunReport) -> str | None:
+    """Write the report of a stored run that is invalid. Return an error message if that fails, else None."""
     if result.run_directory is None or result.verdict != INVALID:
         return None
     try:
-        write_report(CheckedRun(result.run_directory, results, result.header, result.events))
+        write_report(CheckedRun(result.run_directory, report, result.header, result.events))
     except FencepostError as error:
         return str(error)
     return None
@@ -132,20 +128,19 @@ def report_page(run: CheckedRun) -> str:
                     "notes": [*_notes(version), *left_out],
                 }
             )
-    verdict = run.results.get("verdict", "unknown")
-    rules = dict.fromkeys(violation.rule for violation in explained_first(violations_in(run.results)))
+    rules = dict.fromkeys(violation.rule for violation in explained_first(run.report.violations))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
     changed = changed_words(plugins_in(run.header))
     return page(
         f"{title}{changed} - Fencepost",
-        {"title": title, "changed": changed, "verdict": str(verdict), "pictures": pictures},
+        {"title": title, "changed": changed, "verdict": str(run.report.verdict), "pictures": pictures},
         frames=drawings,
     )
 
 
 def _linearization(run: CheckedRun) -> str:
     """Return the page that draws the run's keys that are not linearizable; "" if it has none."""
-    if not any(violation.rule in SEARCHED_RULES for violation in violations_in(run.results)):
+    if not any(violation.rule in SEARCHED_RULES for violation in run.report.violations):
         return ""
     return run_linearization_page(run.header, run.events) or ""
 
@@ -159,7 +154,7 @@ def _counterpart(run: CheckedRun) -> CheckedRun | None:
     with contextlib.suppress(InputError, HistoryError):
         other = stored_run(directory.with_name(name))
         shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
-        if shrunk.results.get("shrunk_from") == original.results.get("digest"):
+        if shrunk.report.shrunk_from == original.report.digest:
             return other
     return None
 
@@ -167,7 +162,7 @@ def _counterpart(run: CheckedRun) -> CheckedRun | None:
 def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     """Return the compressed timeline of as many events as fit into `room` bytes, and a note if some did not."""
     with malformed_events_reported(run):
-        violations = explained_violations(run.header, run.events, violations_in(run.results))
+        violations = explained_violations(run.header, run.events, run.report.violations)
     lines = read_lines(run.directory)
     for events in _shorter_and_shorter(run):
         text = packed({**run_picture(run, events, violations), "output": lines})
@@ -181,7 +176,7 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     """Yield all events; then those that are not routine; then ever fewer around the first violation."""
     yield run.events
-    violations = lowest_first(violations_in(run.results))
+    violations = lowest_first(run.report.violations)
     evidence = {index for violation in violations for index in violation.events}
     evidence.update(index for violation in violations for step in violation.explanation.steps for index in step.events)
     events = [event for event in run.events if event.f not in TRAFFIC or event.index in evidence]
@@ -218,14 +213,14 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
 
     original: the run that it was shrunk from, or itself.
     """
-    results, end_us = run.results, run.events[-1].time_us if run.events else 0
-    bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
-    seed, before = results.get("seed", "?"), (original or run).results.get("seed", "?")
+    report, end_us = run.report, run.events[-1].time_us if run.events else 0
+    bugs = report.run.bugs if report.run else ()
+    seed, before = ("?" if one.report.seed is None else one.report.seed for one in (run, original or run))
     return " · ".join(
         [
             f"{run.header.mode or 'history'}, seed {seed}"
             + (f" (shrinking changed it from {before})" if before != seed else ""),
-            *_cluster_words(results.get("judged")),
+            *_cluster_words(report.run.cluster if report.run else None),
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
             f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}"
@@ -234,17 +229,14 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
     )
 
 
-def _cluster_words(config: Any) -> list[str]:
-    """Return the release, the nodes and the generated settings. Old results and those of real clusters lack them."""
-    if not isinstance(config, dict) or not isinstance(config.get("drawn"), list | tuple):
+def _cluster_words(cluster: ClusterUnderTest | None) -> list[str]:
+    """Return the release, the nodes and the generated settings. Old results lack them."""
+    if cluster is None:
         return []
-    settings = [str(words) for words in config["drawn"] if "=" in str(words)]
-    model = []
-    with contextlib.suppress(KeyError, TypeError):
-        model = [ReleaseModel(**config["model"]).words()]
+    settings = [words for words in cluster.drawn if "=" in words]
     return [
-        f"Kafka {config.get('release')}, {config.get('nodes')}",
-        *model,
+        f"Kafka {cluster.release}, {cluster.nodes}",
+        *([cluster.model.words()] if cluster.model else []),
         *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
     ]
 
@@ -256,7 +248,5 @@ def _shown(directory: Path) -> str:
 
 
 def _notes(run: CheckedRun) -> list[str]:
-    crash = run.results.get("crash")
-    if isinstance(crash, dict) and isinstance(crash.get("time_us"), int):
-        return [*run.notes, f"The model crashed at {seconds(crash['time_us'])}: {crash.get('error')}"]
-    return list(run.notes)
+    crash = run.report.crash
+    return [*run.notes, *([f"The model crashed at {seconds(crash.time_us)}: {crash.error}"] if crash else [])]

@@ -5,10 +5,10 @@ For a cluster from the user's files, each setting is listed with its source. A d
 Its name looks like that of a test: PYTEST_DONT_REWRITE
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import PurePath
-from typing import Any
+from typing import Any, Self
 
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.spec.as_released import ReleaseModel, model_of
@@ -68,6 +68,12 @@ class ClusterUnderTest:
     def to_data(self) -> dict[str, Any]:
         data = {name: value for name, value in asdict(self).items() if name != "replicas"}
         return {**data, "settings": [setting._asdict() for setting in self.settings]}
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read the result of `to_data`. Raises LookupError or TypeError for other data."""
+        settings = tuple(Setting(**setting) for setting in data["settings"])
+        return cls(**{**data, "settings": settings, "model": data.get("model") and ReleaseModel(**data["model"])})
 
     def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""

@@ -7,6 +7,7 @@ the same run. Different fingerprints may also give the same run, because any edi
 import hashlib
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 import fencepost
 
@@ -23,10 +24,17 @@ SOURCES = (
 _SUFFIXES = (".py", ".json", ".properties", ".tsv")
 
 
+class Writer(NamedTuple):
+    """The version of Fencepost that stored a run, and the fingerprint of its model."""
+
+    fencepost: str | None
+    model: str
+
+
 @cache
-def written_by() -> dict[str, str]:
+def written_by() -> Writer:
     """Return the version and the model's fingerprint, as stored in results. The first call takes milliseconds."""
-    return {"fencepost": fencepost.__version__, "model": fingerprint(Path(fencepost.__file__).parent)}
+    return Writer(fencepost.__version__, fingerprint(Path(fencepost.__file__).parent))
 
 
 @cache

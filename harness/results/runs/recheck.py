@@ -6,12 +6,14 @@ gap.
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.results.runs.loading import damage_of, stored_results
+from fencepost.harness.results.runs.loading import damage_of, stored_report
 from fencepost.harness.results.runs.replay import stored_execution
+from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -21,9 +23,21 @@ from fencepost.histories.history import read_history
 from fencepost.histories.store import RESULTS, history_file
 
 
+class Rechecked(NamedTuple):
+    """The report on a stored history, with the notes about its file."""
+
+    report: RunReport
+    history: Path
+    notes: Sequence[str]
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the output of `check --json`."""
+        return {**report_to_data(self.report), "history": str(self.history), "notes": list(self.notes)}
+
+
 def recheck(
     path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS, plugins: Sequence[Plugin] = ()
-) -> dict[str, Any]:
+) -> Rechecked:
     """Return the report on a history file, or on the history in a run directory.
 
     excuses: whether losses by design are tolerated; None keeps the setting in the history's header.
@@ -36,17 +50,11 @@ def recheck(
     if header.is_one_of_many:  # its campaign could rely on other runs to test a plugin
         header = header.updated(Header(is_one_of_many=False))
     results = check_events(header, history.events, watch, [rule for plugin in plugins for rule in plugin.rules])
-    gaps = damage_of(history, stored_results(path) if (path / RESULTS).is_file() else {})
+    gaps = damage_of(history, stored_report(path) if (path / RESULTS).is_file() else None)
     for edit in other_code(plugins_in(header), [plugin for plugin in plugins if plugin.changes]):
         advice = "`fencepost replay` with the same option runs its changes"
         gaps.append(Gap(GapKind.NOT_CHECKED, f"{edit}, and `check` simulates nothing; {advice}"))
     conclusion = conclude(header, history.events, results, gaps)
-    start = (lambda: stored_execution(path, stored_results(path), plugins)) if path.is_dir() else None
+    start = (lambda: stored_execution(path, stored_report(path), plugins)) if path.is_dir() else None
     report = verdict_report(conclusion, history.digest, header, history.events, results, start=start)
-    return {
-        **report,
-        "mode": header.mode or None,
-        "seed": header.seed,
-        "history": str(path),
-        "notes": history.notes,
-    }
+    return Rechecked(report, path, history.notes)

@@ -12,16 +12,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict, verdict_word
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
-from fencepost.harness.results.runs.loading import load_run, stored_results
+from fencepost.harness.results.runs.loading import load_run, stored_report
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.results.violations.reported import (
     ReportedViolation,
-    violations_in,
     violations_of,
 )
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -60,7 +60,7 @@ class Replay:
     notes: irregularities in the stored history.
     model: `same`, `changed` or `unknown`.
     refused: why the current model cannot run the spec, or None. If it is set, nothing was replayed.
-    header, results: those of the stored run.
+    header, report: those of the stored run.
     breaking: the stored events of the first violation.
     again: the new run, if it was checked too. That is so if the user's program or an edited plugin ran.
     """
@@ -75,7 +75,7 @@ class Replay:
     notes: tuple[str, ...]
     model: str
     refused: str | None
-    results: dict[str, Any]
+    report: RunReport
     header: Header
     breaking: list[Event]
     again: RunResult | None = None
@@ -83,17 +83,17 @@ class Replay:
     @property
     def run_verdict(self) -> Verdict:
         """The verdict on the run itself: that of the new run if it was checked, or else the stored one."""
-        return verdict_word(self.results["verdict"]) if self.again is None else self.again.verdict
+        return self.report.verdict if self.again is None else self.again.verdict
 
     @property
     def violations(self) -> list[ReportedViolation]:
         """The violations behind `run_verdict`, the explained one first."""
-        return explained_first(violations_in(self.results) if self.again is None else violations_of(self.again.results))
+        return explained_first(self.report.violations if self.again is None else violations_of(self.again.results))
 
     @property
     def program(self) -> Literal["ran", "recorded"] | None:
         """Whether the user's program ran again, or only its recorded requests did. None if the run had no program."""
-        if "application" not in self.results:
+        if self.report.application is None:
             return None
         return "recorded" if self.again is None else "ran"
 
@@ -127,9 +127,9 @@ def stored_spec(run_directory: Path) -> RunSpec:
     return spec_from_data(read_json(path), str(path))
 
 
-def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequence[Plugin] = ()) -> Execution:
+def stored_execution(run_directory: Path, report: RunReport, plugins: Sequence[Plugin] = ()) -> Execution:
     """Return a stored run, ready to start again; an application's uses its recorded requests. Raises InputError."""
-    if "application" not in results:
+    if report.application is None:
         return Execution(stored_spec(run_directory).with_plugins(plugins))
     if change_names(plugins):
         raise InputError(f"{run_directory}: the run of an application cannot have a changed model; take out --plugin")
@@ -146,17 +146,15 @@ def stored_execution(run_directory: Path, results: dict[str, Any], plugins: Sequ
 
 def is_virtual(run_directory: Path) -> bool:
     """Return whether a stored run is that of an application in virtual time. Raises InputError."""
-    about = stored_results(run_directory).get("application") if (run_directory / RESULTS).is_file() else None
-    return isinstance(about, dict) and about.get("virtual_time") is True
+    about = stored_report(run_directory).application if (run_directory / RESULTS).is_file() else None
+    return about is not None and about.virtual_time is True
 
 
-def model_of(results: dict[str, Any]) -> str:
+def model_of(report: RunReport) -> str:
     """Compare the model that wrote the results with the current one: `same`, `changed` or `unknown`."""
-    writer = results.get("written_by")
-    model = writer.get("model") if isinstance(writer, dict) else None
-    if model is None:
+    if report.written_by is None or not report.written_by.model:
         return UNKNOWN_MODEL
-    return SAME if model == written_by()["model"] else CHANGED
+    return SAME if report.written_by.model == written_by().model else CHANGED
 
 
 def replay(
@@ -171,14 +169,14 @@ def replay(
     """
     read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
-    results, history = load_run(run_directory)
-    model = model_of(results)
+    report, history = load_run(run_directory)
+    model = model_of(report)
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None
     try:
         if again is None:
-            execution = stored_execution(run_directory, results, plugins).with_progress(watch)
-            spec, events = execution.spec, _run(execution, results)
+            execution = stored_execution(run_directory, report, plugins).with_progress(watch)
+            spec, events = execution.spec, _run(execution, report)
         else:
             spec, events = again.spec, list(again.events)
     except Exception as error:
@@ -194,7 +192,7 @@ def replay(
     notes = [*history.notes, *_rule_notes(run_directory, history.header)]
     if difference is not None and model == SAME and spec is not None and acts_during_run(spec):
         notes.append(UNREPEATABLE)
-    broken = next((violation.events for violation in violations_in(results)), ())
+    broken = next((violation.events for violation in report.violations), ())
     breaking = [event for event in history.events if event.index in broken]
     return Replay(
         spec=spec,
@@ -207,7 +205,7 @@ def replay(
         notes=tuple(notes),
         model=model,
         refused=refused,
-        results=results,
+        report=report,
         header=history.header,
         breaking=breaking[-LAST_EVENTS:],
         again=again,
@@ -244,22 +242,22 @@ def moment(
         stored history.
     Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
     """
-    results = stored_results(run_directory)
+    report = stored_report(run_directory)
     why = f"at {at}"
     if time_us is None:
-        violations = violations_in(results)
+        violations = report.violations
         if not violations:
             raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
         time_us = violations[0].time_us
         why = f"at the first violation: {violations[0].rule}: {violations[0].message}"
     why += changed_words(plugins)
-    if model_of(results) == SAME:
+    if model_of(report) == SAME:
         return _replayed_moment(
-            stored_execution(run_directory, results, plugins).with_progress(watch, time_us), time_us, why
+            stored_execution(run_directory, report, plugins).with_progress(watch, time_us), time_us, why
         )
     history = read_history(run_file(run_directory, HISTORY))
     with contextlib.suppress(Exception):  # the current model may be unable to run this spec
-        execution = stored_execution(run_directory, results, plugins).with_progress(watch, time_us)
+        execution = stored_execution(run_directory, report, plugins).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
         if all(event == other or event_line(event) == event_line(other) for event, other in pairs):
@@ -276,10 +274,10 @@ def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
     return Moment(cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
 
 
-def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:
+def stop_as_stored(execution: Execution, report: RunReport) -> None:
     """If the stored run was stopped early, make the execution stop at the same event."""
-    if (stop_at := results.get("stopped_at")) is not None:
-        execution.recorder.subscribe(partial(_stop_after, execution, int(stop_at)))
+    if report.stopped_at is not None:
+        execution.recorder.subscribe(partial(_stop_after, execution, report.stopped_at))
 
 
 def _stop_after(execution: Execution, events: int, event: Event) -> None:
@@ -287,14 +285,14 @@ def _stop_after(execution: Execution, events: int, event: Event) -> None:
         execution.stop()
 
 
-def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
+def _run(execution: Execution, report: RunReport) -> list[Event]:
     """Run up to the point where the stored run ended, also if it crashed or was stopped early."""
     events = execution.recorder.events
-    stop_as_stored(execution, results)
+    stop_as_stored(execution, report)
     try:
         execution.run_to_end()
     except Exception:
-        if "crash" not in results:
+        if report.crash is None:
             raise
     return events
 

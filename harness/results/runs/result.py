@@ -19,7 +19,7 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
-from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, cluster_under_test
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
@@ -119,9 +119,13 @@ class RunResult:
 
     def under_test(self) -> dict[str, Any]:
         """Return the configuration of the cluster under test, as JSON data."""
-        cluster = cluster_under_test(self.spec)
-        is_real = bool(self.header.release)
-        return (replace(cluster, model=None) if is_real else cluster).to_data()
+        return cluster_of(self).to_data()
+
+
+def cluster_of(result: RunResult) -> ClusterUnderTest:
+    """Describe the cluster of a run. Real servers have no model."""
+    cluster = cluster_under_test(result.spec)
+    return replace(cluster, model=None) if result.header.release else cluster
 
 
 def finish(

@@ -1,10 +1,10 @@
-"""Turns a run's result into its report, which `results.json` stores and `--json` prints."""
+"""Turns a run's result into its report, and stores the run."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
@@ -14,27 +14,29 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
-from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.report import CheckerSummary, RunFacts, RunReport, SkippedChecks
+from fencepost.harness.results.runs.report_json import report_to_data
+from fencepost.harness.results.runs.result import RunResult, cluster_of
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import (
     BaselineViolation,
+    ReportedLoss,
     ReportedViolation,
-    violations_in,
     violations_of,
 )
 from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.plugins.plugin import plugins_in
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
-from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file
+from fencepost.histories.store import RunWriter
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import Flaw
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from fencepost.histories.event import Event
 
 #: Later violations of a rule mostly repeat the first. So only the first of each key gets steps, for this many keys.
@@ -58,16 +60,11 @@ def store_run(
 
     def is_of_test(directory: Path) -> bool:
         try:
-            results = read_json(run_file(directory, RESULTS))
+            return stored_report(directory).test == test
         except InputError:
             return False
-        return isinstance(results, dict) and results.get("test") == test
 
-    data = report(result, not_modelled)
-    if test is not None:
-        data["test"] = test
-    if shrunk_from is not None:
-        data["shrunk_from"] = shrunk_from
+    data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))
     with RunWriter(
         store, name or result.spec.name, result.spec.to_data(), None if test is None else is_of_test
     ) as writer:
@@ -76,47 +73,40 @@ def store_run(
     return result.run_directory
 
 
-def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
-    """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
+def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunReport:
+    """Return the verdict of a run with its evidence, and with an explanation of its violations."""
     is_simulation = result.header.target is None and result.header.application is None
     start = partial(Execution, result.spec) if is_simulation else None
-    data = verdict_report(
+    report = verdict_report(
         result.conclusion, result.digest, result.header, result.events, result.results, result.explained, start
     )
-    data = {
-        "verdict": data.pop("verdict"),
-        "digest": data.pop("digest"),
-        "mode": result.spec.mode,
-        "seed": result.spec.seed,
-        "bugs": list(result.spec.bugs),
-        **data,
-        "coverage": result.coverage.to_data(),
-        "away": result.away.to_data(),
-        "skipped": _skipped(result),
-        "fenced": fenced_requests(result.header, result.events),
-        "not_modelled": list(not_modelled),
-        "virtual_us": result.end_us,
-        "kernel_events": result.kernel_events,
-        "judged": result.under_test(),
-        "written_by": written_by(),
-    }
-    _add_flaws(violations_in(data), result.spec, result.flaws_by_rule)
+    _add_flaws(report.violations, result.spec, result.flaws_by_rule)
     if result.rules_without_change is not None:
-        for violation in violations_in(data):
+        for violation in report.violations:
             violation.without_change = result.rules_without_change
             violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)
-    if result.figures:
-        data["baseline"] = Comparison.of(result.spec.seed, result.figures).to_data()
-    if result.stopped_at is not None:
-        data["stopped_at"] = result.stopped_at
-    if result.crash is not None:
-        data["crash"] = asdict(result.crash)
-    return data
-
-
-def _skipped(result: RunResult) -> list[dict[str, Any]]:
-    ended = result.crash is None and result.stopped_at is None
-    return skipped_faults(result.spec.schedule, result.events, result.spec.duration_us, ended)
+    has_ended = result.crash is None and result.stopped_at is None
+    facts = RunFacts(
+        bugs=result.spec.bugs,
+        coverage=result.coverage,
+        downtime=result.away.summary(),
+        skipped=skipped_faults(result.spec.schedule, result.events, result.spec.duration_us, has_ended),
+        fenced=fenced_requests(result.header, result.events),
+        not_modelled=not_modelled,
+        virtual_us=result.end_us,
+        kernel_events=result.kernel_events,
+        cluster=cluster_of(result),
+    )
+    return replace(
+        report,
+        mode=result.spec.mode,
+        seed=result.spec.seed,
+        run=facts,
+        written_by=written_by(),
+        baseline=Comparison.of(result.spec.seed, result.figures),
+        stopped_at=result.stopped_at,
+        crash=result.crash,
+    )
 
 
 def verdict_report(
@@ -127,49 +117,33 @@ def verdict_report(
     results: "Sequence[Result]",
     explained: dict[int, Explanation] | None = None,
     start: StartRun | None = None,
-) -> dict[str, Any]:
+) -> RunReport:
     """Return the part of a report that any history has: verdict, violations, losses by design and checkers' notes.
 
     explained: the explanations that are already known, by the violation's position. Missing ones are added to it.
     start: begins a replay of the run. If two nodes' metadata has different digests, the replay finds the entries that
         differ.
     """
-    violations = _explained_violations(header, events, results, {} if explained is None else explained, start)
-    excused = [
-        {
-            "rule": loss.rule,
-            "checker": result.checker,
-            "reason": loss.reason,
-            "message": loss.message,
-            "events": list(loss.events),
-        }
-        for result in results
-        for loss in result.excused
-    ]
-    checkers = [
-        {
-            "checker": result.checker,
-            "verdict": result.verdict,
-            "counts": dict(result.counts),
-            "notes": list(result.notes),
-        }
-        for result in results
-    ]
-    return {
-        "verdict": conclusion.verdict,
-        "digest": digest_,
-        "events": len(events),
-        "violations": violations,
-        "excused": excused,
-        "unchecked": [
-            {"rule": rule, "checker": result.checker, "reason": reason, "count": number}
+    return RunReport(
+        conclusion.verdict,
+        digest_,
+        header.mode or None,
+        header.seed,
+        len(events),
+        _explained_violations(header, events, results, {} if explained is None else explained, start),
+        losses_by_design=[
+            ReportedLoss(loss.rule, result.checker, loss.reason, loss.message, loss.events)
+            for result in results
+            for loss in result.excused
+        ],
+        skipped_checks=[
+            SkippedChecks(rule, result.checker, reason, number)
             for result in results
             for (rule, reason), number in result.unchecked.items()
         ],
-        "checkers": checkers,
-        **conclusion.to_json(),
-        **({"plugins": list(header.plugins)} if header.plugins else {}),
-    }
+        checkers=[CheckerSummary(one.checker, one.verdict, dict(one.counts), list(one.notes)) for one in results],
+        plugins=plugins_in(header),
+    ).set_conclusion(conclusion)
 
 
 def _explained_violations(

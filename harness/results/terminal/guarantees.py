@@ -9,8 +9,7 @@ VALID: 24 runs with 588 faults
   epoch fencing          held; 212 stale requests were refused
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
 
 from fencepost.checkers.core.claims import (
     APPLICATION,
@@ -39,11 +38,6 @@ OF_ACLS_AND_SESSIONS = frozenset(
 LINEARIZABILITY = "linearizability"
 #: The titles are padded to this width. A longer one takes the room that it needs.
 _TITLE = 21
-
-
-def claims_in(data: Mapping[str, Any]) -> list[Claim]:
-    """Return the claims of a result as `--json` prints it. Those that an earlier release stored have none."""
-    return [Claim.from_json(claim) for claim in data.get("claims", ())]
 
 
 def leading(claims: Iterable[Claim]) -> list[Claim]:

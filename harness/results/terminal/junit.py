@@ -6,19 +6,19 @@ The notes that the terminal shows are in the `system-out` of their case.
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from html import escape
 from pathlib import Path
-from typing import Any, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.flaw_lines import change_lines
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal.notes import losses_by_design, notes_of
 from fencepost.harness.results.violations.order import worst_first
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
-from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
+from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.text.escaping import printable
 
 JUNIT = OutputKind(
@@ -49,27 +49,26 @@ class JunitCase(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float = 0.0) -> JunitCase:
-    """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
+def case_of(name: str, report: RunReport, replay: str, seconds: float = 0.0, notes: Iterable[str] = ()) -> JunitCase:
+    """Return the case for a run.
+
+    notes: further ones, which come before those of its report.
+    """
     lines = []
-    for violation in worst_first(violations_in(results)):
+    for violation in worst_first(report.violations):
         lines += [
             f"{violation.rule}: {violation.message}",
             *(f"  because {cause}" for cause in violation.step_lines),
         ]
-    lines = lines or list(results["evidence"]["gaps"])
-    notes = [
-        *results.get("notes", ()),
-        *notes_of(results),
-        *losses_by_design(loss["reason"] for loss in results.get("excused", ())),
-    ]
+    lines = lines or list(report.reasons)
+    losses = losses_by_design(loss.reason for loss in report.losses_by_design)
     return JunitCase(
-        name + changed_words(plugins_in(results)),
-        results["verdict"],
+        name + changed_words(report.plugins),
+        report.verdict,
         next(iter(lines), ""),
-        (*lines, *change_lines(violations_in(results)), f"replay: {replay}"),
+        (*lines, *change_lines(report.violations), f"replay: {replay}"),
         seconds,
-        tuple(dict.fromkeys(notes)),
+        tuple(dict.fromkeys([*notes, *notes_of(report), *losses])),
     )
 
 

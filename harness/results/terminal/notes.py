@@ -7,7 +7,6 @@ an unclean election. It is reported, but is no violation.
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.verdict import Verdict
@@ -18,6 +17,7 @@ from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.histories.text.plurals import count
 
 #: The checkers whose notes say what a valid run did not test.
@@ -40,9 +40,9 @@ def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]
     return [note for name, notes in checkers if name in shown for note in notes]
 
 
-def notes_of(data: Mapping[str, Any]) -> list[str]:
-    """Return the notes to show beside the verdict of a result, which is given as `--json` prints it."""
-    return checker_notes(data["verdict"], ((each["checker"], each["notes"]) for each in data.get("checkers", ())))
+def notes_of(report: RunReport) -> list[str]:
+    """Return the notes to show beside the verdict of a run."""
+    return checker_notes(report.verdict, ((each.checker, each.notes) for each in report.checkers))
 
 
 def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:

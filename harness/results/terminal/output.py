@@ -1,39 +1,35 @@
 """Print the verdict of a run, as text or as JSON.
 
-`data` is the run's result, as in `results.json`. The `add_` functions put rows on a screen. The `print_`
-functions print at once.
-
-In `data`, `downtime` is the downtime, `judged` the configuration, and `excused` the losses by design.
+The `add_` functions put rows on a screen. The `print_` functions print at once.
 """
 
 import shlex
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.core.plugin_claims import WAIVED, plugin_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
-from fencepost.harness.results.analysis.outages.totals import outage_lines
-from fencepost.harness.results.analysis.skips import skip_line
+from fencepost.harness.results.analysis.outages.totals import Downtime
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
-from fencepost.harness.results.violations.reported import violations_in
+from fencepost.harness.results.violations.reported import ReportedLoss
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
-from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options, plugins_in
+from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
@@ -41,6 +37,7 @@ from fencepost.model.configuration.effective import SHORTENED
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+    from fencepost.harness.results.runs.recheck import Rechecked
     from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.simulation.spec.spec import RunSpec
 
@@ -66,21 +63,23 @@ def debug_line(replay: str) -> str:
 
 def print_run(
     result: "RunResult",
-    data: dict[str, Any],
+    report: RunReport,
     verbose: bool = False,
     cluster: "ClusterUnderTest | None" = None,
     warnings: Iterable[str] = (),
     setup: Screen | None = None,
     effects: Sequence[FaultEffect] | None = None,
+    figures: Mapping[str, Sequence[str]] | None = None,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
     warnings: about the user's settings that had no effect.
     setup: has the rows about a real cluster.
     effects: if the user has written the faults, what they did.
+    figures: further lines about a real cluster, by label.
     """
-    screen, verdict = Screen(verbose=verbose), data["verdict"]
-    add_verdict(screen, data)
+    screen, verdict = Screen(verbose=verbose), report.verdict
+    add_verdict(screen, report)
     if effects is not None:
         screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
         add_written_notes(screen, result.spec)
@@ -88,14 +87,14 @@ def print_run(
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     with screen.verbose_if(verdict == "invalid"):
         screen.extend(setup or Screen())
-        _add_run(screen, result, data, with_nodes=cluster is None or not cluster.is_own)
+        _add_run(screen, result, with_nodes=cluster is None or not cluster.is_own)
     if cluster is not None:
         with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
             add_cluster(screen, cluster)
         add_model(screen, cluster, verdict)
     with screen.verbose_if(verdict == "invalid"):
-        _add_run_details(screen, result, data)
-    add_commands(screen, data["replay"], data["run_directory"], bool(violations_in(data)))
+        _add_run_details(screen, result, report, figures or {})
+    add_commands(screen, report.replay or "", report.run_directory, bool(report.violations))
     guarantees.add_rule_table(screen, result.claims)
     screen.show()
 
@@ -108,40 +107,43 @@ def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
         screen.listed("note", [f"{scaled}; --profile kafka-defaults has Kafka's own"])
 
 
-def _add_run(screen: Screen, result: "RunResult", data: dict[str, Any], with_nodes: bool) -> None:
+def _add_run(screen: Screen, result: "RunResult", with_nodes: bool) -> None:
     """Add what was checked, and the size of the run.
 
     with_nodes: also say how many nodes the cluster had. Set it if the row `config` does not say so.
     """
-    spec, coverage = result.spec, data["coverage"]
-    operations = count(sum(coverage["operations"].values()), "operation")
-    with screen.verbose_if(data["verdict"] == "valid" and result.header.mode != ENSEMBLE):
-        screen.listed("checked", [operations if result.header.mode == ENSEMBLE else checked_words(coverage["checked"])])
-    faults = f"{count(sum(coverage['faults'].values()), 'fault')} in {duration(spec.duration_us)}"
+    spec, coverage = result.spec, result.coverage
+    operations = count(sum(coverage.operations.values()), "operation")
+    with screen.verbose_if(result.verdict == "valid" and result.header.mode != ENSEMBLE):
+        screen.listed("checked", [operations if result.header.mode == ENSEMBLE else checked_words(coverage.checked)])
+    faults = f"{count(sum(coverage.faults.values()), 'fault')} in {duration(spec.duration_us)}"
     if result.header.steps:
         faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"
     nodes = f", {spec.nodes}" if with_nodes else ""
     screen.listed("run", [f"{spec.mode}, seed {spec.seed}{nodes}; {faults}"])
 
 
-def _add_run_details(screen: Screen, result: "RunResult", data: dict[str, Any]) -> None:
+def _add_run_details(
+    screen: Screen, result: "RunResult", report: RunReport, figures: Mapping[str, Sequence[str]]
+) -> None:
     """Add the coverage of a run, its downtime, and the faults that were skipped."""
-    coverage = data["coverage"]
-    screen.listed("migration", coverage.get("migrations", ()))
-    for label, lines in data.get("figures", {}).items():
+    facts, coverage = report.run, result.coverage
+    assert facts is not None
+    screen.listed("migration", sorted(coverage.migrations))
+    for label, lines in figures.items():
         screen.listed(label, lines)
-    add_downtime(screen, data["away"], data["judged"]["times_divided_by"])
-    screen.listed("faults", [", ".join(coverage["faults"])] if coverage["faults"] else [], Shown.VERBOSE)
-    covered = [f"{count(data['events'], 'event')} in {duration(result.end_us)}"]
+    add_downtime(screen, facts.downtime, facts.cluster.times_divided_by if facts.cluster else 1)
+    screen.listed("faults", [", ".join(sorted(coverage.faults))] if coverage.faults else [], Shown.VERBOSE)
+    covered = [f"{count(report.events, 'event')} in {duration(result.end_us)}"]
     if result.header.mode != ENSEMBLE:
-        covered.append(count(coverage["controller_fail_overs"], "controller failover"))
-        covered.append(count(coverage["isr_changes"], "ISR change"))
-    screen.listed("coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])], Shown.VERBOSE)
-    screen.listed("fenced", shortened(data["fenced"], "request", screen.verbose))
+        covered.append(count(coverage.fail_overs, "controller failover"))
+        covered.append(count(coverage.isr_changes, "ISR change"))
+    screen.listed("coverage", [", ".join([*covered, count(len(coverage.errors), "error code")])], Shown.VERBOSE)
+    screen.listed("fenced", shortened(list(facts.fenced), "request", screen.verbose))
     # They may be the reason for UNKNOWN.
-    skipped = shortened([skip_line(skip) for skip in data["skipped"]], "fault", screen.verbose)
-    screen.listed("skipped", skipped, Shown.ALWAYS if data["verdict"] == "unknown" else Shown.VERBOSE)
-    screen.listed("digest", [data["digest"]], Shown.VERBOSE)
+    skipped = shortened([skip.words() for skip in facts.skipped], "fault", screen.verbose)
+    screen.listed("skipped", skipped, Shown.ALWAYS if report.verdict == "unknown" else Shown.VERBOSE)
+    screen.listed("digest", [result.digest], Shown.VERBOSE)
 
 
 def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
@@ -158,9 +160,9 @@ def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> 
             screen.listed("model", [cluster.model.words()])
 
 
-def add_downtime(screen: Screen, downtime: dict[str, Any], times_divided_by: int) -> None:
+def add_downtime(screen: Screen, downtime: Downtime, times_divided_by: int) -> None:
     """Add the longest outage; with --verbose, the figures and the longest outage of every service."""
-    lines = outage_lines(downtime, screen.verbose, times_divided_by)
+    lines = downtime.lines(screen.verbose, times_divided_by)
     screen.listed("downtime", lines[:1], Shown.VERBOSE)
     screen.listed("downtime", lines[1:])
 
@@ -203,46 +205,45 @@ def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
     return [*lines[:MAX_SHOWN], f"and {count(len(lines) - MAX_SHOWN, f'more {what}')} (--verbose shows all)"]
 
 
-def print_check(data: dict[str, Any], verbose: bool = False, report: Path | None = None) -> None:
+def print_check(checked: "Rechecked", verbose: bool = False, page: Path | None = None) -> None:
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
-    add_verdict(screen := Screen(verbose=verbose), data, shown_by="--verbose shows them")
-    screen.listed("history", [f"{data['history']}, {count(data['events'], 'event')}"])
-    screen.listed("note", data["notes"], style="yellow")
+    report = checked.report
+    add_verdict(screen := Screen(verbose=verbose), report, shown_by="--verbose shows them")
+    screen.listed("history", [f"{checked.history}, {count(report.events, 'event')}"])
+    screen.listed("note", checked.notes, style="yellow")
     by_verdict: dict[str, list[str]] = {}
-    for checker in data["checkers"]:
-        by_verdict.setdefault(checker["verdict"], []).append(checker["checker"])
+    for checker in report.checkers:
+        by_verdict.setdefault(checker.verdict, []).append(checker.checker)
     each = [
         f"{len(names)} {verdict}" + (f" ({', '.join(names)})" if verdict in ("invalid", "unknown") else "")
         for verdict, names in sorted(by_verdict.items())
     ]
     screen.listed("checkers", [", ".join(each)] if each else [])
-    if report is not None:
-        screen.path("report", report)
-    guarantees.add_rule_table(screen, guarantees.claims_in(data))
+    if page is not None:
+        screen.path("report", page)
+    guarantees.add_rule_table(screen, report.claims or ())
     screen.show()
 
 
-def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, label: str = "") -> None:
+def print_verdict(page: Printer, report: RunReport, verbose: bool = False, label: str = "") -> None:
     """Print a run's verdict with its violations and notes."""
-    add_verdict(screen := Screen(page, verbose), data, label)
+    add_verdict(screen := Screen(page, verbose), report, label)
     screen.show()
 
 
-def add_verdict(
-    screen: Screen, data: Mapping[str, Any], label: str = "", shown_by: str = "results.json has them"
-) -> None:
+def add_verdict(screen: Screen, report: RunReport, label: str = "", shown_by: str = "results.json has them") -> None:
     """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict.
 
     shown_by: where the user finds all violations.
     """
-    violations, verdict = lowest_first(violations_in(data)), data["verdict"]
+    violations, verdict = lowest_first(report.violations), report.verdict
     broken = f"  {rules_words(violations)}" if violations else ""
-    claims = guarantees.claims_in(data)
+    claims = report.claims or ()
     shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
     shown += guarantees.unchecked_words(claims) if shown else ""
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
-    changed = changed_words(plugins_in(data)) + waived_words(claims)
+    changed = changed_words(report.plugins) + waived_words(claims)
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
     add_guarantees(screen, verdict, claims)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
@@ -253,13 +254,13 @@ def add_verdict(
     add_flaws(screen, violations)
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"])
-    _add_evidence(screen, data)
+    _add_evidence(screen, report)
     if verdict != "valid":
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("invariants", guarantees.invariant_lines(claims))
-    add_tolerated(screen, verdict, data["excused"])
+    add_tolerated(screen, verdict, report.losses_by_design)
     add_unchecked(screen, verdict, claims)
-    add_comparison(screen, Comparison.from_data(data.get("baseline")), bool(violations))
+    add_comparison(screen, report.baseline, bool(violations))
 
 
 def add_guarantees(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
@@ -277,27 +278,23 @@ def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> 
     add_caveats(screen, verdict, "not checked", guarantees.notable_skips(guarantees.leading(claims)))
 
 
-def _add_evidence(screen: Screen, data: Mapping[str, Any]) -> None:
+def _add_evidence(screen: Screen, report: RunReport) -> None:
     """Add why a run is unknown and what its workload did not test; with --verbose, what was left out."""
-    # Results that an earlier version stored have no `evidence`.
-    undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
-    gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
-    evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
-    screen.listed("unknown", evidence["gaps"])
-    add_caveats(screen, data["verdict"], "note", notes_of(data))
-    left_out = ", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())
+    screen.listed("unknown", report.reasons)
+    add_caveats(screen, report.verdict, "note", notes_of(report))
+    left_out = ", ".join(f"{what}: {number}" for what, number in report.left_out.items())
     screen.listed("left out", [left_out] if left_out else [], Shown.VERBOSE)
 
 
-def add_tolerated(screen: Screen, verdict: Verdict, excused: Iterable[Mapping[str, Any]]) -> None:
+def add_tolerated(screen: Screen, verdict: Verdict, losses: Iterable[ReportedLoss]) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
-        reasons = Counter(loss["reason"] for loss in excused if loss["reason"] != WAIVED)  # the headline has those
+        reasons = Counter(loss.reason for loss in losses if loss.reason != WAIVED)  # the headline has those
         add_caveats(screen, verdict, "by design", by_reason_words(reasons, "loss"))
         return
     by_reason: dict[str, list[str]] = {}
-    for loss in excused:
-        by_reason.setdefault(loss["reason"], []).append(f"{loss['reason']}: {loss['message']}")
+    for loss in losses:
+        by_reason.setdefault(loss.reason, []).append(f"{loss.reason}: {loss.message}")
     screen.listed("by design", [line for lines in by_reason.values() for line in lines])
 
 

@@ -2,7 +2,7 @@
 
 A replay simulates a stored run again, and compares the two histories; a digest is a history's hash. The verdict of a
 `Replay` is about that comparison, not about Kafka. It is valid if they are identical, and invalid if they differ. It is
-unknown if they differ and the model may have changed since the run was stored. Then the stored `results` are shown
+unknown if they differ and the model may have changed since the run was stored. Then the stored `report` is shown
 instead, with the events of the violation (`breaking`).
 
 A `Moment` is the state of the cluster at the time that `replay --at` names.
@@ -15,7 +15,6 @@ from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_difference, add_message, rules_words
 from fencepost.harness.results.violations.order import rules
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
@@ -39,15 +38,15 @@ def replay_data(result: "Replay") -> dict[str, Any]:
         "run_verdict": result.run_verdict,
         "rules": rules(result.violations),
         "program": result.program,
-        "retest": result.results.get("retest"),
+        "retest": result.report.retest,
         "model": result.model,
-        "written_by": result.results.get("written_by"),
+        "written_by": result.report.written_by and result.report.written_by._asdict(),
         "refused": result.refused,
         "digest": result.digest,
         "stored_digest": result.stored_digest,
         "events": result.events,
-        "violations": violations_in(result.results) if shows_stored else [],
-        "excused": result.results.get("excused", []) if shows_stored else [],
+        "violations": result.report.violations if shows_stored else [],
+        "excused": [loss.to_data() for loss in result.report.losses_by_design] if shows_stored else [],
         "difference": result.difference,
         "stored": result.stored,
         "replayed": result.replayed,
@@ -78,7 +77,7 @@ def _add_run_verdict(screen: Screen, result: "Replay") -> None:
         add_message(screen, violations[0])
         add_difference(screen, violations[0].explanation.difference)
     elif verdict == "unknown":
-        screen.listed("unknown", (result.results.get("evidence") or {}).get("gaps", [])[:1])
+        screen.listed("unknown", result.report.reasons[:1])
 
 
 def _add_recorded(screen: Screen, result: "Replay") -> None:
@@ -86,8 +85,8 @@ def _add_recorded(screen: Screen, result: "Replay") -> None:
     screen.listed(
         "program", ["did not run; a replay uses its recorded requests, and cannot test a fix"], style="yellow"
     )
-    if isinstance(command := result.results.get("retest"), str):
-        screen.retest(command)
+    if result.report.retest is not None:
+        screen.retest(result.report.retest)
     elif result.run_verdict != "valid":
         screen.listed("retest", ["repeat the command or the test that made this run"])
 
@@ -121,8 +120,7 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
     )
     screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
     screen.listed("note", result.notes, style="yellow")
-    results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
-    add_verdict(screen, results, label="stored   ")
+    add_verdict(screen, result.report, label="stored   ")
     names = NodeNames(result.header)
     screen.quote("events", map(str.strip, numbered_lines(result.breaking, names)))
 

@@ -1,7 +1,6 @@
 """A violation with everything that is shown about it, and its form in `results.json`.
 
-A run's report has these objects under the key `violations`. They become JSON only when the report is written, and a
-stored report's violations become objects as soon as it is read.
+Violations become JSON only when a run's report is written, and become objects again as soon as it is read.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -150,6 +149,27 @@ class ReportedViolation:
         return violation
 
 
+class ReportedLoss(NamedTuple):
+    """One loss by design in a run's report, with the name of the checker that found it."""
+
+    rule: str
+    checker: str
+    reason: str
+    message: str
+    events: Sequence[int] = ()
+
+    def to_data(self) -> dict[str, Any]:
+        """Return an entry of the field `excused` of `--json`."""
+        return self._replace(events=list(self.events))._asdict()
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read the result of `to_data`. Raises LookupError or TypeError for other data."""
+        return cls(
+            data.get("rule", ""), data.get("checker", ""), data["reason"], data["message"], data.get("events", ())
+        )
+
+
 MALFORMED_VIOLATION = (LookupError, TypeError, AttributeError)
 
 
@@ -178,19 +198,3 @@ def violations_of(results: Iterable[Result]) -> list[ReportedViolation]:
         )
         for checker, violation in earliest_first(results)
     ]
-
-
-def violations_in(report: Mapping[str, Any]) -> list[ReportedViolation]:
-    """Return the violations of a run's report."""
-    violations: list[ReportedViolation] = report.get("violations", [])
-    return violations
-
-
-def report_to_data(report: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a run's report with its violations as JSON data."""
-    return {**report, "violations": [violation.to_data() for violation in violations_in(report)]}
-
-
-def report_from_data(data: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a stored report with its violations as objects. Raises like `ReportedViolation.from_data`."""
-    return {**data, "violations": [ReportedViolation.from_data(stored) for stored in data.get("violations", ())]}

@@ -8,16 +8,16 @@ and for all failures of a campaign. They run the smallest spec once more in full
 import contextlib
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
-from fencepost.harness.results.runs.run_report import report, store_run
+from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.violations.order import lowest_first, rules
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
@@ -47,13 +47,13 @@ def shrink_run(
     plugins: those that the run names, with their code.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
-    results = stored_results(run_directory)
-    if "application" in results:
+    report = stored_report(run_directory)
+    if report.application is not None:
         raise InputError(
             f"{run_directory}: the run of a real application cannot be shrunk, because its requests would "
             "change; try it with fewer faults, or with --virtual-time"
         )
-    rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
+    rule, name = _rule(run_directory, report, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
         spec = stored_spec(run_directory).with_plugins(plugins)
         changes_in(spec.plugins)  # only to raise InputError for missing code
@@ -67,11 +67,11 @@ def shrink_run(
             budget_seconds=budget_seconds,
             progress=progress,
             jobs=jobs,
-            digest=results.get("digest"),
+            digest=report.digest,
         )
     except FencepostError as error:
         # If the simulator's code has changed since the run was stored, name that as the likely cause.
-        model = model_of(results)
+        model = model_of(report)
         if model == SAME:
             raise
         raise InputError(f"{run_directory}: {SINCE[model]}: {error}") from None
@@ -117,7 +117,7 @@ def shrink_spec(
         name_flaws(whole, shrinker.rule)
     try:
         store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
-        unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})
+        unstored = report_failure(whole, replace(report_of(whole), shrunk_from=digest))
     except StoreError as error:
         unstored = str(error)
     return Shrunk(
@@ -176,9 +176,9 @@ def shrink_failures(
     return shrunk
 
 
-def _rule(run_directory: Path, results: dict[str, Any], rule: str | None) -> str:
+def _rule(run_directory: Path, report: RunReport, rule: str | None) -> str:
     """Return the rule to keep broken. Raises InputError if the run did not break it."""
-    broken = rules(lowest_first(violations_in(results)))
+    broken = rules(lowest_first(report.violations))
     if not broken:
         raise InputError(f"{run_directory}: the run broke no rule; there is nothing to shrink")
     if rule is not None and rule not in broken:

@@ -10,8 +10,8 @@ from command_line import Command, in_process
 
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.property.cluster.marker import specs_of
-from fencepost.harness.results.runs.run_report import report
-from fencepost.harness.results.violations.reported import report_to_data
+from fencepost.harness.results.runs.report_json import report_to_data
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws
@@ -117,7 +117,7 @@ def test_a_stored_run_keeps_its_model(fencepost: Command, option: str, other: st
 def test_a_flaw_that_only_the_model_shows_counts_only_on_request(doubts_model: bool, verdict: str) -> None:
     result = run(as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model))
     name_flaws(result)
-    assert (report(result)["verdict"], named(report_to_data(report(result)))) == (
+    assert (report_of(result).verdict, named(report_to_data(report_of(result)))) == (
         verdict,
         {"LATE-HEARTBEAT"},
     )
@@ -128,7 +128,7 @@ def test_no_flaw_is_blamed_for_another_bug_and_that_failure_comes_first(tmp_path
     campaign = Campaign(CampaignConfig(SimulatedSeeds(specs[0]), 0, 2, 1, tmp_path))
     for seed, spec in enumerate(specs):
         name_flaws(result := run(as_released(spec)), "EventuallyUnfenced")
-        campaign.add(SeedOutcome(seed, result.verdict, violations=report(result)["violations"]))
+        campaign.add(SeedOutcome(seed, result.verdict, violations=report_of(result).violations))
     assert [(row["seed"], len(row["flaws"])) for row in flaw_rows(campaign, str)] == [(1, 0), (0, 1)]
     assert [outcome.seed for outcome in campaign.failures_to_tell().values()] == [1]
 

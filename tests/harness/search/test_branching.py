@@ -14,7 +14,7 @@ from command_line import in_process
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.branching import focus, planner
@@ -394,7 +394,7 @@ def test_a_branch_that_leaves_work_outstanding_is_healed_and_finished(hangs, mon
     assert explored.counts.finished == hangs
     if hangs:
         assert explored.failure.spec.duration_us < 5_000_000
-        assert report(explored.failure)["violations"][0].rule == "AcceptedOperationEnds"
+        assert report_of(explored.failure).violations[0].rule == "AcceptedOperationEnds"
 
 
 @pytest.mark.soak

@@ -20,7 +20,7 @@ from wrong_decisions import Decision, wrong_decisions
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.verdict import explanation
@@ -36,7 +36,7 @@ _TOLERANCE_US = 10_000
 def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
     result = run(bug_reproduction(bug_id).run)
     explain(result)
-    return result, lowest_first(report(result)["violations"])[0].to_data()
+    return result, lowest_first(report_of(result).violations)[0].to_data()
 
 
 def _names(violation: dict[str, Any], decision: Decision) -> bool:
@@ -58,7 +58,7 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 def test_a_bug_stays_explained(bug_id: str) -> None:
     result = SpecRun(bug_reproduction(bug_id).run, (), is_search=True).result()
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0].to_data()
+    violation = lowest_first(report_of(result).violations)[0].to_data()
     assert _names(violation, _decisions(bug_id, result, violation)[0])
 
 
@@ -66,7 +66,7 @@ def test_a_request_without_a_response_shows_who_waits(monkeypatch: pytest.Monkey
     spec = replace(bug_reproduction("KAFKA-7164").run_without_bug, faults=[], workload=[])
     monkeypatch.setattr("fencepost.model.controller.state_machine._answer", lambda *_, **__: None)
     explain(result := run(spec))
-    steps = lowest_first(report(result)["violations"])[0].to_data()["steps"]
+    steps = lowest_first(report_of(result).violations)[0].to_data()["steps"]
     traced = " ".join(f"{step['words']} {step['remarks']}" for step in steps if step["is_traced"])
     assert re.search(r"received BrokerRegistration .* from (broker \d).*\1 waited for the response", traced)
     assert "its work went no further" in traced
@@ -138,7 +138,7 @@ def test_experiments_tell_what_is_needed_from_what_is_not() -> None:
     idle = {"kind": "pause", "at_us": 200_000, "duration_us": 1_000, "target": {"role": "node", "id": 1}}
     result = run(replace(spec, faults=[*(spec.faults or ()), idle]))
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0].to_data()
+    violation = lowest_first(report_of(result).violations)[0].to_data()
     outcomes = {one["change"]: one["outcome"] for one in violation["experiments"]}
     assert outcomes["without the pause fault of broker 1 at 0.200 s"] == "fails"
     assert outcomes["without the kill fault of broker 2 at 1.500 s"] == "passes"
@@ -163,14 +163,14 @@ def test_the_id_of_the_bug_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     anonymous = run(bug_reproduction("KAFKA-7164").run_without_bug)
     explain(anonymous)
     assert (anonymous.spec.bugs, anonymous.digest) == ((), result.digest)
-    assert lowest_first(report(anonymous)["violations"])[0].to_data() == violation
+    assert lowest_first(report_of(anonymous).violations)[0].to_data() == violation
 
 
 def test_without_a_budget_for_experiments_none_is_claimed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explanation, "WORK", 1_000)
     result = run(bug_reproduction("KAFKA-7164").run)
     explain(result)
-    violation = lowest_first(report(result)["violations"])[0].to_data()
+    violation = lowest_first(report_of(result).violations)[0].to_data()
     assert (violation["experiments"], violation["parting"]) == ([], None)
     assert violation["untried"] > 0
     assert violation["steps"]

@@ -114,16 +114,16 @@ def test_clients_and_cluster_and_nemesis_are_in_the_history(result):
 
 
 def test_a_stored_run_is_checked_again(stored, result):
-    again = recheck.recheck(stored)
-    assert (again["verdict"], again["digest"]) == (result.verdict, result.digest)
-    assert recheck.recheck(stored / HISTORY)["verdict"] == result.verdict
+    again = recheck.recheck(stored).report
+    assert (again.verdict, again.digest) == (result.verdict, result.digest)
+    assert recheck.recheck(stored / HISTORY).report.verdict == result.verdict
 
 
 def test_an_unfinished_history_is_never_valid(stored, tmp_path):
     path = tmp_path / "cut.jsonl"
     lines = (stored / HISTORY).read_text().splitlines(keepends=True)
     path.write_text("".join(lines[: len(lines) // 2]))
-    assert recheck.recheck(path)["verdict"] == "unknown"
+    assert recheck.recheck(path).report.verdict == "unknown"
 
 
 def test_a_replay_is_identical(stored, result):

@@ -139,11 +139,11 @@ def _from_their_start(given: "GivenSchedule") -> list[Fault]:
 
     A stored run of an application counts their times from the start of its cluster.
     """
-    from fencepost.harness.results.runs.loading import stored_results
+    from fencepost.harness.results.runs.loading import stored_report
     from fencepost.harness.simulation.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS
 
     directory = Path(given.source).parent
-    results = stored_results(directory) if is_spec(given.data) and (directory / RESULTS).is_file() else {}
-    from_us = results.get("application", {}).get("faults_from_us") or 0
+    is_stored_run = is_spec(given.data) and (directory / RESULTS).is_file()
+    from_us = (stored_report(directory).application_facts.faults_from_us or 0) if is_stored_run else 0
     return [fault if fault.at_us is None else at_time(fault, max(0, fault.at_us - from_us)) for fault in given.faults]

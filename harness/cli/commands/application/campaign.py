@@ -14,7 +14,7 @@ from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults, applicable
+from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults, applicable, facts_of
 from fencepost.harness.application.running.generated_faults import application_kinds
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Watched
@@ -26,7 +26,7 @@ from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.cli.commands.campaign import page as campaign_page
 from fencepost.harness.cli.commands.campaign.command import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.common.ending import Writers
-from fencepost.harness.cli.commands.common.reduced_output import shrunk_data, with_reduced
+from fencepost.harness.cli.commands.common.reduced_output import shrunk_report, with_reduced
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse
 from fencepost.harness.results.terminal.failure import FailureSummary
@@ -115,8 +115,8 @@ def _writers(result: SeedResults, reference: ApplicationResult, notes: Sequence[
         return [*(_retest(done, outcome) for outcome in done.found()), *retest_of_each_rule()]
 
     def store_page() -> None:
-        runs = [outcome.extra for outcome in done.outcomes.values() if outcome.extra]
-        checked = summary.totals_words(outcome.extra for outcome in done.all_outcomes(with_claims=False))
+        runs = facts_of(done.outcomes.values())
+        checked = summary.totals_words(facts_of(done.all_outcomes(with_claims=False)))
         setup, unchecked = [f"fencepost {done.config.name} checked {checked}"], [*summary.never_checked(runs), *notes]
         campaign_page.store_page(done, _smallest(done, result.reduced), list(refusals.values()), setup, unchecked)
 
@@ -141,8 +141,8 @@ def check_options(plan: ApplicationPlan, schedules: Sequence[Schedule], options:
 
 def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str]:
     """Return a note for each reason why any run's cluster closed a connection, such as an unsupported request."""
-    runs = Counter(line for outcome in campaign.all_outcomes() for line in outcome.extra.get("refusals", ()))
-    where = dict.fromkeys(reference.report["application"]["refusals"], "the run without faults")
+    runs = Counter(line for run in facts_of(campaign.all_outcomes()) for line in run.refusals)
+    where = dict.fromkeys(reference.report.application_facts.refusals, "the run without faults")
     where |= {line: f"{number} of {count(campaign.done, 'run')}" for line, number in runs.items()}
     return {line: f"in {words}: {line}" for line, words in where.items()}
 
@@ -150,17 +150,17 @@ def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str
 def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResult) -> None:
     """Add what the runs have checked, what none has, and their faults."""
     config = campaign.config
-    summary.add_not_checked(screen, [outcome.extra for outcome in campaign.outcomes.values() if outcome.extra])
-    add_outcomes(screen, (outcome.extra for outcome in campaign.all_outcomes()))
-    screen.listed("checked", [summary.totals_words(outcome.extra for outcome in campaign.all_outcomes())])
-    without_faults = "; ".join(reference.report["application"]["checked"]) or "nothing"
+    summary.add_not_checked(screen, facts_of(campaign.outcomes.values()))
+    add_outcomes(screen, (facts_of(campaign.all_outcomes())))
+    screen.listed("checked", [summary.totals_words(facts_of(campaign.all_outcomes()))])
+    without_faults = "; ".join(reference.report.application_facts.checked) or "nothing"
     screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Shown.VERBOSE)
     runs = count(campaign.done, "run") if config.seeds == UNLIMITED else f"{campaign.done}/{campaign.seeds} runs"
     runs += f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs])
-    summary.add_release(screen, [reference.report["application"]])
-    add_durations(screen, (outcome.extra for outcome in campaign.all_outcomes()))
+    summary.add_release(screen, [reference.report.application_facts])
+    add_durations(screen, (facts_of(campaign.all_outcomes())))
     if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
         screen.listed("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
@@ -173,10 +173,10 @@ def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, F
     for rule, reduction in reduced.items():
         first = campaign.failures_by_rule()[rule][0]
         failure = campaign_output.failure_of(campaign, first)
-        if (data := shrunk_data(reduction, first.run_directory)) is not None:
-            violation, details = summary.shown_violations(data)[0], summary.details(data)
+        if (report := shrunk_report(reduction, first.run_directory)) is not None:
+            violation, details = summary.shown_violations(report)[0], summary.details(report)
             failure = FailureSummary(
-                violation, details, data["replay"], reduction.run_directory, faults=len(reduction.faults)
+                violation, details, report.replay or "", reduction.run_directory, faults=len(reduction.faults)
             )
         failures[rule] = with_reduced(failure, reduction)
     return failures

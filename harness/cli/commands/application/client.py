@@ -217,21 +217,18 @@ def _fail(why: str, options: ClientOptions) -> int:
     from fencepost.checkers.core.conclusion import Conclusion
     from fencepost.checkers.core.gaps import Gap, GapKind
     from fencepost.harness.application.client.table import Table
+    from fencepost.harness.results.runs.report import RunReport
+    from fencepost.harness.results.runs.report_json import report_to_data
     from fencepost.harness.results.terminal import junit, output
     from fencepost.harness.runtime.text.printer import Printer
 
-    data: dict[str, Any] = {
-        "verdict": "unknown",
-        "violations": [],
-        **Conclusion.of([Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.COMMAND_FAILED, why)])]).to_json(),
-        "checkers": [],
-        "excused": [],
-    }
+    conclusion = Conclusion.of([Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.COMMAND_FAILED, why)])])
+    report = RunReport(conclusion.verdict).set_conclusion(conclusion)
     if options.as_json:
-        output.print_json(data | Table([]).to_data())
+        output.print_json(report_to_data(report) | Table([]).to_data())
     else:
-        output.print_verdict(Printer(), data)
-    junit.write_junit(options.junit, "client", lambda: [junit.case_of("describe", data, "nothing was run", 0)])
+        output.print_verdict(Printer(), report)
+    junit.write_junit(options.junit, "client", lambda: [junit.case_of("describe", report, "nothing was run", 0)])
     return EXIT_UNKNOWN
 
 

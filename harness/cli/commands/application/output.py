@@ -4,12 +4,11 @@ A case is the result of one schedule: the run without faults (the reference), a 
 case is printed in full. Several get a verdict on all, a list by verdict, and the details of the first that did not
 pass. A failure is reduced if it was repeated and shrunk, and then its smallest run is shown.
 
-Lines are added to a `Screen` with a label and a `Rank`; it leaves out the lowest ranks if they do not fit. The `data`
-of a result is its JSON form. Its claims are what the run was to show, and its gaps are why it could not. A case is
-*accepted* if it failed only by a known bug of a client that --accept names.
+A case is *accepted* if it failed only by a known bug of a client that --accept names.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial, reduce
 from typing import Any
 
@@ -24,12 +23,14 @@ from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults
 from fencepost.harness.cli.commands.common.ending import Writers
-from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_data
+from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_report
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
+from fencepost.harness.results.runs.report import RunReport, StoredAt
+from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.order import rules
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.text.plurals import count
 
@@ -47,7 +48,7 @@ def scenario_writers(result: ScenarioResults, is_table: bool = False, has_progra
     def retests() -> Iterator[Retest]:
         for case in failed:
             shrunk = case.reduced.run_directory if case.reduced else None
-            yield Retest(_retest_command([case]), [_data(case)["run_directory"], shrunk])
+            yield Retest(_retest_command([case]), [_report(case).run_directory, shrunk])
 
     def data() -> dict[str, Any]:
         runs = list(map(_data, cases))
@@ -57,7 +58,7 @@ def scenario_writers(result: ScenarioResults, is_table: bool = False, has_progra
     def add_rows(screen: Screen) -> None:
         if is_table and screen.verbose:
             _print_table(screen.page, cases, conclusion)
-        elif is_table or cases[0].data is None:
+        elif is_table or cases[0].report is None:
             _add_scenarios(screen, cases, conclusion)
         else:
             _add_case(screen, cases[0], cases[0].is_reference)
@@ -84,14 +85,14 @@ def _add_case(screen: Screen, case: ScenarioResult, is_named: bool) -> None:
         return
     if is_named:
         screen.heading(("without faults" if case.is_reference else case.name, "bold"))
-    if (data := case.data) is None:
+    if (report := case.report) is None:
         screen.listed("unknown", [gap.message for gap in outcome.gaps])
         return
-    shrunk = shrunk_data(case.reduced, outcome.run_directory)
-    summary.add_result(screen, shrunk or data, () if shrunk else case.profile.quoted_notes)
+    shrunk = shrunk_report(case.reduced, outcome.run_directory)
+    summary.add_result(screen, shrunk or report, () if shrunk else case.profile.quoted_notes)
     if case.reduced is not None:
         add_reduced(screen, case.reduced)
-    summary.add_stored(screen, shrunk or data)
+    summary.add_stored(screen, shrunk or report)
 
 
 def _add_scenarios(screen: Screen, cases: Sequence[ScenarioResult], conclusion: Conclusion) -> None:
@@ -119,28 +120,29 @@ def _add_scenarios(screen: Screen, cases: Sequence[ScenarioResult], conclusion: 
     screen.listed("not run", [not_run] if not_run else [], Shown.ALWAYS if verdict == "unknown" else shown)
     _add_triggered(screen, cases)
     _add_left_to_sweep(screen, cases, verdict)
-    runs = list(map(_data, cases))
-    refusals = dict.fromkeys(line for run in runs for line in run["application"]["refusals"])
+    runs = list(map(_report, cases))
+    refusals = dict.fromkeys(line for run in runs for line in run.application_facts.refusals)
     if verdict == "valid":
-        _add_totals(screen, [_data(case) for case in by_verdict["valid"]], refusals)
+        _add_totals(screen, by_verdict["valid"], refusals)
         output.add_unchecked(screen, verdict, conclusion.claims)
     elif first := next((case for case in by_verdict[verdict] if case.outcome is not None), None):
-        own = _data(first)["application"]["refusals"]
+        own = _report(first).application_facts.refusals
         output.add_caveats(screen, verdict, "note", [line for line in refusals if line not in own])
         _add_case(screen, first, is_named=True)
         for other in by_verdict[verdict][1:]:
-            if replay := (shrunk_data(other.reduced, None) or _data(other))["replay"]:
+            if replay := (shrunk_report(other.reduced, None) or _report(other)).replay:
                 screen.command("others", replay)
 
 
-def _add_totals(screen: Screen, runs: Sequence[Mapping[str, Any]], refusals: Collection[str]) -> None:
+def _add_totals(screen: Screen, cases: Sequence[ScenarioResult], refusals: Collection[str]) -> None:
     """Add what the valid runs have checked, and what qualifies that."""
-    about = [run["application"] for run in runs]
-    allowed = [run["schedule"] for run in runs if _has_allowed_damage(run)]
-    common = reduce(shared_notes, (application["notes"] for application in about))
+    runs = list(map(_report, cases))
+    about = [run.application_facts for run in runs]
+    allowed = [case.name for case in cases if _has_allowed_damage(_report(case))]
+    common = reduce(shared_notes, (list(application.notes) for application in about))
     notes = [*refusals, *(f"in every run: {note}" for note in common if note not in refusals)]
     screen.listed("note", notes + ([f"allowed damage in {', '.join(allowed)}"] if allowed else []))
-    output.add_tolerated(screen, "valid", (loss for run in runs for loss in run["excused"]))
+    output.add_tolerated(screen, "valid", (loss for run in runs for loss in run.losses_by_design))
     summary.add_not_checked(screen, about)
     add_outcomes(screen, about)
     screen.listed("checked", [summary.totals_words(about)])
@@ -181,7 +183,7 @@ def _add_left_to_sweep(screen: Screen, cases: Sequence[ScenarioResult], verdict:
 def _add_triggered(screen: Screen, cases: Sequence[ScenarioResult]) -> None:
     """If the application reached the trigger of only some scenarios, add the option that selects those."""
     applicable = [case for case in cases if case.verdict != NOT_APPLICABLE]
-    happened = [case.name for case in applicable if not _is_not_triggered(_data(case))]
+    happened = [case.name for case in applicable if not _is_not_triggered(_report(case))]
     if 0 < len(happened) < len(applicable):
         advice = f"to leave out those that were not triggered: --schedule {','.join(happened)}"
         screen.listed("advice", [advice])
@@ -212,69 +214,68 @@ def _print_table(page: Printer, cases: Sequence[ScenarioResult], conclusion: Con
     screen.show()
 
 
+def _report(case: ScenarioResult) -> RunReport:
+    """Return the report of a scenario. One that was not run has only its name, and perhaps its gaps."""
+    report = case.report or replace(
+        RunReport.of_gaps("unknown", case.outcome.gaps if case.outcome else ()),
+        application=ApplicationFacts(scenarios=[case.name]),
+        stored_at=StoredAt(),
+    )
+    if case.outcome is None:
+        return report
+    # JSON, from which a resumed result is read, has only the text of a note.
+    return replace(report, application=replace(report.application_facts, notes=case.outcome.notes))
+
+
 def _data(case: ScenarioResult) -> dict[str, Any]:
-    """A scenario that was not run has the fields that programs read of every run."""
-    about = {"scenarios": [case.name]} | {
-        name: [] for name in ("faults", "failures", "notes", "refusals", "missed_scenarios")
-    }
-    gaps = case.outcome.gaps if case.outcome else []
-    data = case.data or {
-        "violations": [],
-        "claims": [],
-        "gaps": [gap.to_json() for gap in gaps],
-        "evidence": {"gaps": [gap.message for gap in gaps]},
-        "application": about,
-        **dict.fromkeys(("run_directory", "replay", "unstored")),
-    }
-    if case.outcome is not None:  # JSON, from which a resumed result is read, has only the text of a note
-        data = data | {"application": data["application"] | {"notes": case.outcome.notes}}
-    data = data if case.reduced is None else data | {"shrunk": case.reduced.to_data()}
-    return {"schedule": case.name, **data, "verdict": case.verdict, "not_applicable": case.not_applicable}
+    shrunk = {} if case.reduced is None else {"shrunk": case.reduced.to_data()}
+    own = {"verdict": case.verdict, "not_applicable": case.not_applicable}
+    return {"schedule": case.name, **report_to_data(_report(case)), **shrunk, **own}
 
 
-def _is_not_triggered(data: dict[str, Any]) -> bool:
+def _is_not_triggered(report: RunReport) -> bool:
     """Whether the scenario did not happen, and nothing worse did."""
-    about = data["application"]
-    return bool(about["missed_scenarios"]) and not violations_in(data) and not about["failures"]
+    about = report.application_facts
+    return bool(about.missed_scenarios) and not report.violations and not about.failures
 
 
 def _why(case: ScenarioResult) -> str:
-    data = _data(case)
+    report = _report(case)
     if why := case.not_applicable or case.stopped:
         return why
-    if violations_in(data):
-        return ", ".join(rules(violations_in(data)))
-    if data["application"]["failures"]:
+    if report.violations:
+        return ", ".join(rules(report.violations))
+    if report.application_facts.failures:
         return "the command failed"
-    if _is_not_triggered(data):
+    if _is_not_triggered(report):
         return "not triggered"
-    if data["gaps"]:
-        return str(data["gaps"][0]["kind"]).replace("-", " ")
-    return "with allowed damage" if _has_allowed_damage(data) else ""
+    if report.gaps:
+        return str(report.gaps[0].kind.reported).replace("-", " ")
+    return "with allowed damage" if _has_allowed_damage(report) else ""
 
 
-def _has_allowed_damage(data: Mapping[str, Any]) -> bool:
+def _has_allowed_damage(report: RunReport) -> bool:
     """Whether the run had losses, duplicates or the like that --allow accepts."""
-    return any(ALLOWED.name in claim["waived"] for claim in data["claims"])
+    return any(ALLOWED.name in claim.waived for claim in report.claims or ())
 
 
 def _junit_cases(cases: Sequence[ScenarioResult], conclusion: Conclusion) -> Iterator[junit.JunitCase]:
     """Yield a JUnit case for each schedule."""
     for case in cases:
-        data, seconds = _data(case), case.outcome.wall_seconds if case.outcome else 0
+        report, seconds = _report(case), case.outcome.wall_seconds if case.outcome else 0
         if case.outcome is None or case.not_applicable:
             yield junit.JunitCase(
                 case.name, junit.SKIPPED, f"{case.verdict.replace('-', ' ')}: {_why(case)}", seconds=seconds
             )
         elif case.state is State.ACCEPTED and conclusion.verdict != "unknown":
             yield junit.JunitCase(case.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
-        elif case.data is None:
-            yield junit.JunitCase(case.name, case.outcome.verdict, data["gaps"][0]["message"])
+        elif case.report is None:
+            yield junit.JunitCase(case.name, case.outcome.verdict, report.gaps[0].message)
         else:
-            of_run = junit.case_of(case.name, data, data["replay"] or "the run was not stored", seconds)
+            of_run = junit.case_of(case.name, report, report.replay or "the run was not stored", seconds)
             yield of_run._replace(
-                details=(*of_run.details, *map(str, summary.details(data))),
-                notes=tuple(dict.fromkeys((*of_run.notes, *data["application"]["notes"]))),
+                details=(*of_run.details, *map(str, summary.details(report))),
+                notes=tuple(dict.fromkeys((*of_run.notes, *report.application_facts.notes))),
             )
     if conclusion.verdict == "unknown" and all(case.verdict != "unknown" for case in cases):
         yield junit.JunitCase(

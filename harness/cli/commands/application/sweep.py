@@ -17,6 +17,7 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
+from fencepost.harness.application.running.campaign import facts_of
 from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Watched
@@ -127,7 +128,7 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, screen: Screen
     for position, (cause, cells) in enumerate(causes.items()):
         _add_cause(screen, cause, cells, position)
     _add_open_cases(screen, grid, conclusion)
-    about = [outcome.extra for outcome in grid.outcomes if outcome.extra]
+    about = facts_of(grid.outcomes)
     add_outcomes(screen, about)
     screen.listed("note", grid.notes())
     with screen.verbose_if(verdict != "valid"):

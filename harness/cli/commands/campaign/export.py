@@ -13,6 +13,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.results.analysis.coverage import never_reached
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import junit, output
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.search.outcome import SeedOutcome
@@ -71,7 +72,7 @@ def campaign_data(campaign: Campaign) -> dict[str, Any]:
         "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
         "violations": StreamedArray(lambda: (violation for outcome in failures() for violation in violations(outcome))),
         "excused": StreamedArray(
-            lambda: ({"seed": outcome.seed, **loss} for outcome in outcomes() for loss in outcome.excused)
+            lambda: ({"seed": outcome.seed, **loss.to_data()} for outcome in outcomes() for loss in outcome.excused)
         ),
         "unchecked": campaign.unchecked,
         "failures": [
@@ -136,15 +137,16 @@ def junit_cases(
             valid += 1
         if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
             continue
-        results = {
-            "verdict": junit.SKIPPED if campaign.config.sets_aside(outcome) else outcome.verdict,
-            "violations": outcome.violations,
-            "evidence": {"gaps": [outcome.reason or ""]},
-            "excused": outcome.excused,
-            "notes": [*notes, *outcome.notes],
-        }
+        report = RunReport(
+            outcome.verdict,
+            violations=outcome.violations,
+            losses_by_design=outcome.excused,
+            reasons=[outcome.reason or ""],
+        )
         name = f"{campaign.config.name} {outcome.name}{changed_words(campaign.config.plugins)}"
-        case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.wall_seconds or outcome.cpu_seconds)
+        seconds = outcome.wall_seconds or outcome.cpu_seconds
+        case = junit.case_of(name, report, replay_of(campaign, outcome), seconds, [*notes, *outcome.notes])
+        case = case._replace(verdict=junit.SKIPPED) if campaign.config.sets_aside(outcome) else case
         minimal = [
             f"minimal failure of {rule}: {output.replay_line(str(directory), plugins=campaign.config.plugins)}"
             for rule, directory in shrunk.items()

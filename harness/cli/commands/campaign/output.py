@@ -135,7 +135,7 @@ def print_campaign(
         _add_untested(screen, campaign)
         ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
         screen.listed("migration", [ends] if ends else [])
-        output.add_downtime(screen, campaign.downtime.to_data(), cluster.times_divided_by)
+        output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
     output.add_model(screen, cluster, campaign.verdict)
     add_last_details(screen, campaign)
     _add_next(screen, campaign)
@@ -214,7 +214,7 @@ def add_verdict(
         screen.listed("lost", totals.loss_lines(conclusion.claims))
     if screen.verbose:
         losses = ((outcome.name, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
-        named = ({**loss, "message": f"{name}: {loss['message']}"} for name, loss in losses)
+        named = (loss._replace(message=f"{name}: {loss.message}") for name, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
         screen.listed("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))

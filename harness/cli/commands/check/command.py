@@ -115,12 +115,11 @@ def check(options: CheckOptions) -> int:
 
 
 def _recheck(history: Path, options: CheckOptions) -> int:
-    from fencepost.harness.results.report.writing import read_with_results, write_report
+    from fencepost.harness.results.report.writing import read_with_report, write_report
     from fencepost.harness.results.runs import recheck
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.simulation.plugins.plugin import plugins_in
     from fencepost.histories.formats import RUN, format_of
 
     found = format_of(history)
@@ -130,17 +129,18 @@ def _recheck(history: Path, options: CheckOptions) -> int:
             "against, such as --model register (`fencepost check --models` lists them all)"
         )
     with ProgressDisplay(on_start=lambda: remove_junit(options.junit)) as watch:
-        data = recheck.recheck(history, False if options.no_excuses else None, watch, options.plugins)
+        checked = recheck.recheck(history, False if options.no_excuses else None, watch, options.plugins)
         if options.report is not None:
             watch.begin(f"writing the report of {history}")
-            write_report(read_with_results(history, data), options.report)
+            write_report(read_with_report(history, checked.report), options.report)
     if options.as_json:
-        output.print_json(data)
+        output.print_json(checked.to_data())
     else:
-        output.print_check(data, options.verbose, options.report)
-    replay = output.replay_line(str(history), plugins=plugins_in(data)) if history.is_dir() else typed_command()
-    write_junit(options.junit, "check", lambda: [case_of(str(history), data, replay)])
-    return EXIT_CODES[data["verdict"]]
+        output.print_check(checked, options.verbose, options.report)
+    report = checked.report
+    replay = output.replay_line(str(history), plugins=report.plugins) if history.is_dir() else typed_command()
+    write_junit(options.junit, "check", lambda: [case_of(str(history), report, replay, notes=checked.notes)])
+    return EXIT_CODES[report.verdict]
 
 
 def _check_against_model(history: Path, model: str, options: CheckOptions) -> int:

@@ -2,13 +2,12 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.report import RunReport, StoredAt
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import InputError
@@ -59,18 +58,18 @@ def _fault_lines(reduced: Reduced) -> list[str]:
     ]
 
 
-def shrunk_data(reduced: Reduced | None, original: str | None) -> dict[str, Any] | None:
-    """Return the stored result of the smallest run, with its rule's violation first. None if it is `original`."""
+def shrunk_report(reduced: Reduced | None, original: str | None) -> RunReport | None:
+    """Return the stored report of the smallest run, with its rule's violation first. None if it is `original`."""
     if reduced is None or reduced.run_directory in (None, original):
         return None
     directory = str(reduced.run_directory)
     try:
-        data = stored_results(Path(directory))
+        report = stored_report(Path(directory))
     except InputError:
         return None
-    violations = sorted(violations_in(data), key=lambda violation: violation.rule != reduced.rule)
-    replay = output.replay_line(directory, data["application"]["has_records"])
-    return data | {"violations": violations, "run_directory": directory, "replay": replay}
+    report.violations.sort(key=lambda violation: violation.rule != reduced.rule)
+    report.stored_at = StoredAt(directory, output.replay_line(directory, bool(report.application_facts.has_records)))
+    return report
 
 
 def _when(fault: Fault, schedule: Sequence[Fault]) -> str:

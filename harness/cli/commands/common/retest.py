@@ -14,6 +14,7 @@ import click
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.cli.options import typed_command
 from fencepost.harness.cli.typed_secrets import PUBLIC_OPTIONS
+from fencepost.harness.results.runs.report_json import retest_to_data
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.store import RECORDING, add_to_results
 
@@ -59,4 +60,4 @@ def store_retests(retests: Iterable[Retest]) -> None:
             # With --no-records, the store must hold none of the user's text, and the run cannot be replayed.
             if (directory / RECORDING).is_file():
                 with suppress(FencepostError):  # the verdict matters more, and the terminal has the command
-                    add_to_results(directory, {"retest": command})
+                    add_to_results(directory, retest_to_data(command))

@@ -7,11 +7,10 @@ A *shrinker* repeats a failing run with fewer faults, operations and nodes, for 
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.screen import Screen, Shown
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
@@ -71,7 +70,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
-    violation = next(violation for violation in violations_in(report(shrunk.result)) if violation.rule == shrunk.rule)
+    violation = next(violation for violation in report_of(shrunk.result).violations if violation.rule == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = None if directory is None else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins)
     size = sizes(shrunk.before, shrunk.after) + ("" if shrunk.finished else "; shrinking was cut short")

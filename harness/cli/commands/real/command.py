@@ -150,7 +150,7 @@ def request_of(options: WorkloadOptions) -> "RunRequest":
 def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
     """Run the test, store it and print the verdict. Return the exit code."""
     from fencepost.harness.real.run.lifecycle import real_run
-    from fencepost.harness.real.run.phases import phases_in
+    from fencepost.harness.results.runs.report import StoredAt
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.screen import Screen
@@ -158,18 +158,20 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
     request = request_of(options)
     remove_junit(options.junit)
     setup, began = Screen(verbose=options.verbose), time.monotonic()
-    with real_run(target, request, options.store, partial(_add_setup, setup, target)) as (result, data):
-        data.setdefault("replay", shlex.join(["fencepost", *_without_secrets(sys.argv[1:])]))
+    with real_run(target, request, options.store, partial(_add_setup, setup, target)) as (result, real):
+        report = real.report
+        replay = report.replay or shlex.join(["fencepost", *_without_secrets(sys.argv[1:])])
+        report.stored_at = StoredAt(report.run_directory, replay, report.unstored)
         if options.as_json:
-            output.print_json(data)
+            output.print_json(real.to_data())
         else:
             if result.header.upgrade_to is not None:
                 path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
-                setup.listed("upgrade", [path, *(phase.words for phase in phases_in(result.events))], hang=2)
-            output.print_run(result, data, options.verbose, setup=setup)
-    case = case_of(result.spec.name, data, data["replay"], time.monotonic() - began)
+                setup.listed("upgrade", [path, *(phase.words for phase in real.phases)], hang=2)
+            output.print_run(result, report, options.verbose, setup=setup, figures=real.figures)
+    case = case_of(result.spec.name, report, replay, time.monotonic() - began)
     write_junit(options.junit, "real", lambda: [case])
-    return EXIT_CODES[data["verdict"]]
+    return EXIT_CODES[report.verdict]
 
 
 def stored_setup() -> dict[str, Any]:

@@ -9,21 +9,21 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
+from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.violations.reported import violations_in, violations_of
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.plugins.plugin import (
     Plugin,
     functions_in,
     other_code,
     plugin_options,
-    plugins_in,
     waived_rules,
 )
 from fencepost.harness.verdict.explanation import explain
@@ -37,10 +37,10 @@ _CUT_SHORT = (GapKind.CRASH, GapKind.COMMAND_FAILED)
 
 def edits_since(run_directory: Path, plugins: Sequence[Plugin]) -> list[str]:
     """Return a sentence on each plugin whose code the stored run did not have. Raises InputError."""
-    results = stored_results(run_directory)
-    if "application" in results:
+    report = stored_report(run_directory)
+    if report.application is not None:
         raise InputError("--plugin: it is for simulated clients, and this is the run of an application; take it out")
-    return other_code(plugins_in(results), plugins)
+    return other_code(report.plugins, plugins)
 
 
 def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool, verbose: bool) -> int:
@@ -51,17 +51,19 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
         result = run(spec, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
-    stored_rules = {violation.rule for violation in violations_in(compared.results)}
+    stored_rules = {violation.rule for violation in compared.report.violations}
     remains, outcome = _outcome(stored_rules, result)
     # An added rule can fail on an identical history, and must not end in exit code 0.
     has_new_failure = any(violation.rule not in stored_rules for violation in violations_of(result.results))
     exit_code = EXIT_CODES["unknown" if has_new_failure else compared.verdict]
     if as_json:
-        output.print_json({**replay_data(compared), "failure_remains": remains, "with_plugins": report(result)})
+        output.print_json(
+            {**replay_data(compared), "failure_remains": remains, "with_plugins": report_to_data(report_of(result))}
+        )
         return exit_code
     screen = Screen(verbose=verbose)
     screen.heading(f"{'; '.join(edits)}{outcome}", style="yellow", hang=2)
-    output.add_verdict(screen, report(result), shown_by="--verbose shows them")
+    output.add_verdict(screen, report_of(result), shown_by="--verbose shows them")
     history = "identical" if compared.difference is None else f"differs from event {compared.difference} on"
     screen.listed("history", [history])
     if remains is False:

@@ -52,6 +52,8 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run_report
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.results.runs.report import StoredAt
+    from fencepost.harness.results.runs.report_json import report_to_data
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
@@ -71,31 +73,23 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
         click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
         explain(result, watch=watch)
         name_flaws(result, watch=watch)
-    data = run_report.report(result, not_modelled) | {
-        "may_decide": run_options.may_decide,
-        "run_directory": None,
-        "unstored": None,
-    }
+    report = run_report.report_of(result, not_modelled)
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
-    data["fault_effects"] = [effect._asdict() for effect in effects]
     try:
-        data["run_directory"] = str(run_report.store_run(result, options.store, not_modelled))
-        data["replay"] = output.replay_line(data["run_directory"], plugins=spec.plugins)
-        data["unstored"] = report_failure(result, data)
+        directory = str(run_report.store_run(result, options.store, not_modelled))
+        replay = output.replay_line(directory, plugins=spec.plugins)
+        report.stored_at = StoredAt(directory, replay, report_failure(result, report))
     except StoreError as error:
-        data["unstored"], data["replay"] = str(error), typed_command()
+        report.stored_at = StoredAt(None, replay := typed_command(), str(error))
     cluster = cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False))
     if options.as_json:
-        output.print_json(data)
+        own = {"may_decide": run_options.may_decide, "fault_effects": [effect._asdict() for effect in effects]}
+        output.print_json(report_to_data(report) | own)
     else:
         shown = effects if run_options.has_written_faults else None
-        output.print_run(result, data, options.verbose, cluster, run_options.caveats, effects=shown)
-    output.warn_unstored([data["unstored"]])
+        output.print_run(result, report, options.verbose, cluster, run_options.caveats, effects=shown)
+    output.warn_unstored([report.unstored])
     notes = run_options.all_notes(cluster)
-    write_junit(
-        options.junit,
-        "run",
-        lambda: [case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)],
-    )
+    write_junit(options.junit, "run", lambda: [case_of(spec.name, report, replay, time.monotonic() - started, notes)])
     has_crashed = result.crash is not None and not result.crash.is_of_plugin
-    return EXIT_CRASH if has_crashed and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]
+    return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]

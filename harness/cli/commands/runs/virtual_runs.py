@@ -28,13 +28,12 @@ from fencepost.harness.application.virtual.sources import is_description_hashed
 from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
 from fencepost.harness.application.virtual.virtual_time import VirtualTime
-from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_data
+from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_report
 from fencepost.harness.results.runs import replay as replays
-from fencepost.harness.results.runs.loading import stored_results
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.terminal import output, replay_output
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.violations.reported import violations_in
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
@@ -74,7 +73,7 @@ def shrink_application(
     run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
 ) -> int:
     """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
-    broken = [violation.rule for violation in violations_in(stored_results(run_dir))]
+    broken = [violation.rule for violation in stored_report(run_dir).violations]
     if not broken or rule not in (None, *broken):
         raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
     if isinstance(command := _permitted(run_dir, may_run), str):
@@ -89,9 +88,9 @@ def shrink_application(
         if as_json:
             output.print_json(reduced.to_data())
         else:
-            screen, data = Screen(verbose=verbose), shrunk_data(reduced, None)
-            if data is not None and reduced.returned:
-                summary.add_result(screen, data)
+            screen, report = Screen(verbose=verbose), shrunk_report(reduced, None)
+            if report is not None and reduced.returned:
+                summary.add_result(screen, report)
             add_reduced(screen, reduced)
             output.add_commands(screen, output.replay_line(str(reduced.run_directory)), reduced.run_directory, True)
             screen.show()
@@ -161,7 +160,8 @@ def _compare(
     else:
         verdict = "invalid"
     if as_json:
-        again: dict[str, Any] = {name: result.report[name] for name in ("verdict", "violations", "gaps")}
+        gaps = [gap.to_json() for gap in result.report.gaps]
+        again: dict[str, Any] = {"verdict": result.verdict, "violations": result.report.violations, "gaps": gaps}
         again |= {"difference": where, "code": code}
         own = {"verdict": verdict, "identical": where is None, "application": again}
         output.print_json(replay_output.replay_data(compared) | own)
@@ -210,7 +210,7 @@ def _debug(plan: ApplicationPlan, time: VirtualTime, command: StoredCommand, tim
 
 def _violation_us(run_dir: Path) -> int:
     """Return when the first violation began."""
-    violations = violations_in(stored_results(run_dir))
+    violations = stored_report(run_dir).violations
     if not violations:
         raise InputError(f"{run_dir}: this run has no violation; give --at a time, such as 12.5s")
     return began_us(violations[0], read_history(run_file(run_dir, HISTORY)).events)

@@ -1,9 +1,9 @@
 """Downtime statistics for one run or many: the median and the worst outage, by service and by fault."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from itertools import accumulate
-from typing import Any
+from typing import Any, NamedTuple, Self
 
 from fencepost.harness.results.analysis.outages.measurement import (
     CONTROLLER,
@@ -73,54 +73,108 @@ class OutageStats:
         if worst is None or outage.length_us > worst.length_us:
             self.worst[outage.what] = outage
 
+    def summary(self) -> "Downtime":
+        """Return the count, the median and the worst outage of each service."""
+        return Downtime(
+            {
+                what: ServiceDowntime(
+                    _lengths(*self.lengths_us[what].values()),
+                    self.worst[what],
+                    {fault: _lengths(counts) for fault, counts in sorted(self.lengths_us[what].items())},
+                )
+                for what in SERVICES
+                if what in self.worst
+            }
+        )
+
     def to_data(self) -> dict[str, Any]:
         """Return JSON data: for each service the count, the median and the worst outage, overall and by fault."""
-        return {
-            what: {
-                **_figures(*self.lengths_us[what].values()),
-                "worst": outage_data(self.worst[what]),
-                "by_fault": {fault: _figures(them) for fault, them in sorted(self.lengths_us[what].items())},
-            }
-            for what in SERVICES
-            if what in self.worst
-        }
+        return self.summary().to_data()
 
 
-def _figures(*counts: dict[int, int]) -> dict[str, int]:
+class Lengths(NamedTuple):
+    """The number of some outages, and their median and longest length."""
+
+    number: int
+    median_us: int
+    worst_us: int
+
+    def to_data(self) -> dict[str, int]:
+        return {"count": self.number, "median_us": self.median_us, "worst_us": self.worst_us}
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        return cls(data["count"], data["median_us"], data["worst_us"])
+
+
+def _lengths(*counts: dict[int, int]) -> Lengths:
     lengths_us, numbers = zip(*sorted(pair for each in counts for pair in each.items()), strict=True)
     totals = list(accumulate(numbers))
     median_us = next(length_us for length_us, total in zip(lengths_us, totals, strict=True) if 2 * total >= totals[-1])
-    return {"count": totals[-1], "median_us": median_us, "worst_us": lengths_us[-1]}
+    return Lengths(totals[-1], median_us, lengths_us[-1])
 
 
-def outage_data(outage: Outage) -> dict[str, Any]:
-    return {name: value for name, value in asdict(outage).items() if name != "what"}
+class ServiceDowntime(NamedTuple):
+    """The outages of one service: all of them, the longest, and those of each kind of fault."""
+
+    lengths: Lengths
+    worst: Outage
+    by_fault: Mapping[str, Lengths]
 
 
-def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:
-    """Format downtime statistics: one line of medians and maxima, then the longest outage with its cause.
+@dataclass(frozen=True, slots=True)
+class Downtime:
+    """The summary of `OutageStats` that is shown and stored. It has only the services that had an outage."""
 
-    verbose: describe the longest outage of every service.
-    times: the factor by which the run shortened the user's timeouts. All durations are multiplied by it.
-    """
-    if not data:
-        return []
-    figures = ", ".join(
-        f"{_WORDS[what][0]} {rough_duration(times_us['median_us'] * times).removesuffix(' s')} / "
-        f"{rough_duration(times_us['worst_us'] * times)}"
-        for what, times_us in data.items()
-    )
-    scale = ", scaled to your cluster's timeouts" if times > 1 else ""
-    longest = max(reversed([*data]), key=lambda what: data[what]["worst_us"])
-    return [
-        f"median / worst{scale}: {figures}",
-        *(worst_words(what, times_us["worst"], times) for what, times_us in data.items() if verbose or what == longest),
-    ]
+    services: Mapping[str, ServiceDowntime]
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the field `away` of `--json`."""
+        return {
+            what: {
+                **service.lengths.to_data(),
+                "worst": {name: value for name, value in asdict(service.worst).items() if name != "what"},
+                "by_fault": {fault: lengths.to_data() for fault, lengths in service.by_fault.items()},
+            }
+            for what, service in self.services.items()
+        }
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> Self:
+        """Read the result of `to_data`. Raises LookupError, TypeError or AttributeError for other data."""
+        return cls(
+            {
+                what: ServiceDowntime(
+                    Lengths.from_data(service),
+                    Outage(what, **service["worst"]),
+                    {fault: Lengths.from_data(lengths) for fault, lengths in service["by_fault"].items()},
+                )
+                for what, service in data.items()
+            }
+        )
+
+    def lines(self, verbose: bool = False, times: int = 1) -> list[str]:
+        """Return one line of medians and maxima, then the longest outage with its cause.
+
+        verbose: describe the longest outage of every service.
+        times: the factor by which the run shortened the user's timeouts. All durations are multiplied by it.
+        """
+        if not self.services:
+            return []
+        figures = ", ".join(
+            f"{_WORDS[what][0]} {rough_duration(service.lengths.median_us * times).removesuffix(' s')} / "
+            f"{rough_duration(service.lengths.worst_us * times)}"
+            for what, service in self.services.items()
+        )
+        scale = ", scaled to your cluster's timeouts" if times > 1 else ""
+        outages = [service.worst for service in self.services.values()]
+        shown = outages if verbose else [max(reversed(outages), key=lambda outage: outage.length_us)]
+        return [f"median / worst{scale}: {figures}", *(_outage_words(outage, times) for outage in shown)]
 
 
-def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
+def _outage_words(outage: Outage, times: int) -> str:
     """Describe an outage: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
-    time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
-    why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)
-    to_the_end = "" if outage["ended"] else ", until the run ended"
-    return f"{_WORDS[what][1].format(key=outage['key'], time=time)}{to_the_end} ({why})"
+    time = rough_duration(outage.length_us * times)
+    why = ", ".join(text for text in (outage.fault or NO_FAULT, outage.setting) if text)
+    to_the_end = "" if outage.ended else ", until the run ended"
+    return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end} ({why})"

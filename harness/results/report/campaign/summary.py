@@ -11,10 +11,9 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.report.campaign.sweep_grid import SweepGrid
-from fencepost.harness.results.runs.loading import stored_results
-from fencepost.harness.results.terminal.guarantees import claims_in
+from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.violations.order import lowest_first
-from fencepost.harness.results.violations.reported import ReportedViolation, violations_in
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json
 from fencepost.histories.text.plurals import count
@@ -160,7 +159,8 @@ def read_summary(path: Path, runs: Mapping[str, Path]) -> CampaignSummary:
         raise InputError(f"{path}: this summary has the format {data['format']}; upgrade Fencepost to read it")
     seeds = list(map(SeedResult.from_data, data["seeds"]))
     overview = Overview.from_data(data["overview"]) if "overview" in data else _overview_from_seeds(data, seeds, runs)
-    return CampaignSummary(path, _verdict_in(data), claims_in(data), len(seeds), seeds, overview)
+    claims = [Claim.from_json(claim) for claim in data.get("claims", ())]  # an earlier release stored none
+    return CampaignSummary(path, _verdict_in(data), claims, len(seeds), seeds, overview)
 
 
 def _verdict_in(data: Mapping[str, Any]) -> Verdict:
@@ -198,5 +198,5 @@ def _overview_from_seeds(data: Mapping[str, Any], seeds: Sequence[SeedResult], r
 def _first_violation(run_directory: Path | None) -> ReportedViolation | None:
     with suppress(InputError):
         if run_directory is not None:
-            return next(iter(lowest_first(violations_in(stored_results(run_directory)))), None)
+            return next(iter(lowest_first(stored_report(run_directory).violations)), None)
     return None

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.results.analysis.outages.measurement import outages
-from fencepost.harness.results.analysis.outages.totals import OutageStats, outage_lines
+from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats
 from fencepost.histories.event import INVOKE
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
@@ -169,12 +169,12 @@ def test_runs_add_up_to_median_and_worst(history: HistoryBuilder) -> None:
     one.add(other)
     data = one.to_data()
     assert data["leader"]["by_fault"] == {"kill": {"count": 2, "median_us": 9_000_000, "worst_us": 10_000_000}}
-    assert outage_lines(data) == [
+    assert one.summary().lines() == [
         "median / worst: leaders 9 / 10 s, acks=all 9 / 9 s",
         f"orders-0 had no leader for 10 s (kill, {SESSION})",
     ]
-    assert len(outage_lines(data, verbose=True)) == 3
-    assert outage_lines({}) == []
+    assert len(one.summary().lines(verbose=True)) == 3
+    assert OutageStats().summary().lines() == []
 
 
 def test_outages_are_scaled_to_the_users_timeouts(history: HistoryBuilder) -> None:
@@ -186,7 +186,7 @@ def test_outages_are_scaled_to_the_users_timeouts(history: HistoryBuilder) -> No
     )
     data = OutageStats.of(outages(short, history.recorder.events)).to_data()
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
-    assert outage_lines(data, times=10) == [
+    assert Downtime.from_data(data).lines(times=10) == [
         "median / worst, scaled to your cluster's timeouts: leaders 9 / 9 s, acks=all 9 / 9 s",
         f"orders-0 could not commit acks=all writes for 9 s (kill, {SESSION})",
     ]

@@ -3,7 +3,7 @@
 import pytest
 from command_line import in_process
 
-from fencepost.harness.results.runs.run_report import report
+from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.verdict.run import run
 
@@ -20,7 +20,7 @@ from fencepost.harness.verdict.run import run
     ],
 )
 def test_it_names_what_makes_the_decision_wrong(bug_id, field, words):
-    before = report(run(bug_reproduction(bug_id).run))["violations"][0].to_data()["before"]
+    before = report_of(run(bug_reproduction(bug_id).run)).violations[0].to_data()["before"]
     assert words in "\n".join(before[field])
 
 

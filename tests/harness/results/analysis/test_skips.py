@@ -8,7 +8,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.results.analysis.coverage import coverage
-from fencepost.harness.results.analysis.skips import skip_counts, skip_line, skipped_faults
+from fencepost.harness.results.analysis.skips import skip_counts, skipped_faults
 from fencepost.histories.recorder import Recorder, SkipReason, event_line
 from fencepost.nemesis.core.faults import Fault
 
@@ -50,7 +50,7 @@ FAULTS = [Fault(duration_us=1, **fields) for fields in _WRITTEN]
 
 def test_skipped_faults_include_untriggered_ones() -> None:
     skipped = skipped_faults(FAULTS, history().events, 4_000_000, ended=True)
-    assert [skip_line(skip) for skip in skipped] == [
+    assert [skip.words() for skip in skipped] == [
         "fault 2 kill at 3 s: node 1 is down already",
         "fault 1 pause: it was due at 4.5 s, but the fault period ended at 4 s",
         "fault 3 kill: broker.truncated was not hit 2 times by the target of 'first' from 1.5 s on in the fault period",
@@ -59,7 +59,7 @@ def test_skipped_faults_include_untriggered_ones() -> None:
 
 
 def test_an_unfinished_run_lists_no_untriggered_faults() -> None:
-    assert [skip["fault"] for skip in skipped_faults(FAULTS, history().events, 4_000_000, ended=False)] == [2]
+    assert [skip.fault for skip in skipped_faults(FAULTS, history().events, 4_000_000, ended=False)] == [2]
     assert skipped_faults(FAULTS[:1], history().events[:1], 4_000_000, ended=True) == []
 
 

@@ -10,6 +10,7 @@ from reported import reported
 
 from fencepost.harness.results.report.picture import explained_violations
 from fencepost.harness.results.report.writing import CheckedRun, write_report
+from fencepost.harness.results.runs.report import RunReport
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 
@@ -147,8 +148,8 @@ def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -
         end_offset=2,
         records=[["PartitionChangeRecord", change]],
     )
-    results = {"verdict": "invalid", "violations": [reported(history.violation("orders-0"))]}
-    page = write_report(CheckedRun(tmp_path, results, HEADER, history.events))
+    report = RunReport("invalid", violations=[reported(history.violation("orders-0"))])
+    page = write_report(CheckedRun(tmp_path, report, HEADER, history.events))
     document, console = opened(page.as_uri(), tmp_path / "profile")
     assert console == []
     for name in ("leader", "replicas"):

@@ -16,7 +16,8 @@ from locations import FORMAT_1
 from fencepost.harness.results.report import writing
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.writing import CheckedRun, report_page, stored_run, write_report
-from fencepost.harness.results.violations.reported import report_from_data
+from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.report_json import report_from_data
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.header import Header
@@ -84,7 +85,7 @@ def _zombie(key: str = "orders-0") -> list[Event]:
     ]
 
 
-def _results(key: str | None = None) -> dict[str, Any]:
+def _results(key: str | None = None) -> RunReport:
     return report_from_data(
         {
             "verdict": "invalid",
@@ -101,7 +102,8 @@ def _results(key: str | None = None) -> dict[str, Any]:
                     "events": [7, 10],
                 }
             ],
-        }
+        },
+        "results.json",
     )
 
 
@@ -127,7 +129,7 @@ def test_the_messages_are_inferred_from_pairs_of_events() -> None:
 
 
 def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
-    (violation,) = explained_violations(HEADER, _zombie(), _results()["violations"])
+    (violation,) = explained_violations(HEADER, _zombie(), _results().violations)
     assert any(" accepted LeaderAndIsr from broker 2" in step["words"] for step in violation["steps"])
     (panel,) = violation["panels"]
     assert {name: cells[-1] for name, cells in panel["rows"]} == {

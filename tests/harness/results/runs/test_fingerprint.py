@@ -58,10 +58,10 @@ def checkout(tmp_path: Path) -> Path:
 
 def test_it_is_the_same_in_other_checkouts(checkout: Path) -> None:
     (checkout / "model" / "notes.txt").write_text("not a source")
-    assert fingerprint(checkout) == written_by()["model"]
+    assert fingerprint(checkout) == written_by().model
 
 
 @pytest.mark.parametrize("name", ["model/kernel/node.py", "model/configuration/kafka_properties.tsv", "model/new.py"])
 def test_a_changed_or_new_file_changes_it(checkout: Path, name: str) -> None:
     (checkout / name).write_text("changed")
-    assert fingerprint(checkout) != written_by()["model"]
+    assert fingerprint(checkout) != written_by().model

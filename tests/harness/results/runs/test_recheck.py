@@ -18,18 +18,18 @@ def stored(tmp_path_factory: pytest.TempPathFactory) -> list[Path]:
 
 
 def test_an_untouched_run_is_valid(stored: list[Path]) -> None:
-    assert recheck(stored[0])["verdict"] == "valid"
+    assert recheck(stored[0]).report.verdict == "valid"
 
 
 def test_an_edited_header_is_not_valid(stored: list[Path], tmp_path: Path) -> None:
     edited = tmp_path / "history.jsonl"
     edited.write_text((stored[0] / edited.name).read_text().replace('"excuses":true', '"excuses":false', 1))
-    report = recheck(edited)
-    assert (report["verdict"], "changed after the run" in report["evidence"]["gaps"][0]) == ("unknown", True)
+    report = recheck(edited).report
+    assert (report.verdict, "changed after the run" in report.reasons[0]) == ("unknown", True)
 
 
 def test_the_history_of_another_run_is_not_valid(stored: list[Path], tmp_path: Path) -> None:
     mixed = shutil.copytree(stored[0], tmp_path / "run")
     shutil.copy(stored[1] / "history.jsonl", mixed)
-    report = recheck(mixed)
-    assert (report["verdict"], "not that of this run" in report["evidence"]["gaps"][0]) == ("unknown", True)
+    report = recheck(mixed).report
+    assert (report.verdict, "not that of this run" in report.reasons[0]) == ("unknown", True)

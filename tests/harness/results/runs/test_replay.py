@@ -46,7 +46,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return in_process(monkeypatch, capsys)
 
 
-PRESENT = written_by()["model"]
+PRESENT = written_by().model
 #: Another seed makes the replay differ, as another model would.
 OTHER_SEED = {"seed": 2}
 #: No version has this bug any more.

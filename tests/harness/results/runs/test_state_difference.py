@@ -12,7 +12,7 @@ from documents import words
 
 from fencepost.harness.results.runs.node_metadata import differing_entries, overlap
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report, store_run
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.simulation.execution.execution import Execution
@@ -32,7 +32,7 @@ def first_of(rule: str, violations: list[ReportedViolation]) -> ReportedViolatio
 
 @pytest.mark.parametrize("rule", ["StateMachineDeterminism", "EventuallyMetadataConverges"])
 def test_the_entry_that_was_never_committed_is_named_with_its_node(rule: str) -> None:
-    violation = first_of(rule, report(failure())["violations"])
+    violation = first_of(rule, report_of(failure()).violations)
     difference = ReportedViolation.from_data(violation.to_data()).explanation.difference
     assert difference.entries == [["retention.ms of topic orders", "absent", "1"]]
     assert difference.note == f"the committed log agrees with {difference.sides[0]}"
@@ -44,7 +44,7 @@ def test_the_entry_that_was_never_committed_is_named_with_its_node(rule: str) ->
 @pytest.mark.parametrize("rule", ["SnapshotEquivalence", "ZkTotalOrder"])
 def test_snapshots_and_data_trees_are_compared_too(rule: str) -> None:
     bug_id = next(name for name, bug in all_bugs().items() if rule in bug.rules)
-    assert first_of(rule, report(failure(bug_id))["violations"]).explanation.difference.entries
+    assert first_of(rule, report_of(failure(bug_id)).violations).explanation.difference.entries
 
 
 def test_a_run_that_does_not_replay_says_so_and_shows_no_entries() -> None:

@@ -11,8 +11,9 @@ from command_line import Command, in_process
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.cli.commands.campaign.export import junit_cases
+from fencepost.harness.results.runs.report import CheckerSummary, RunReport
 from fencepost.harness.results.terminal.junit import JunitCase, case_of, write_junit
-from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.results.violations.reported import ReportedLoss, ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -110,7 +111,7 @@ def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[
 
 
 @pytest.mark.parametrize(
-    ("command", "work"), [("run", "results.runs.run.run"), ("campaign", "search.campaign.run_campaign")]
+    ("command", "work"), [("run", "verdict.run.run"), ("campaign", "search.campaign.run_campaign")]
 )
 def test_a_command_that_crashes_leaves_no_earlier_results(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, command: str, work: str
@@ -141,14 +142,12 @@ def test_another_file_is_not_overwritten(fencepost: Command, text: str) -> None:
 
 
 def test_a_case_has_its_duration_and_its_notes(tmp_path: Path) -> None:
-    results = {
-        "verdict": "valid",
-        "violations": [],
-        "evidence": {"gaps": []},
-        "excused": [{"reason": "wiped-disk"}],
-        "checkers": [{"checker": "evidence", "notes": ["poll never succeeded"]}, {"checker": "x", "notes": ["minor"]}],
-    }
-    write_junit(tmp_path / "junit.xml", "run", lambda: [case_of("one", results, "", 1.5)])
+    checkers = [
+        CheckerSummary("evidence", "valid", {}, ["poll never succeeded"]),
+        CheckerSummary("x", "valid", {}, ["minor"]),
+    ]
+    report = RunReport("valid", losses_by_design=[ReportedLoss("", "", "wiped-disk", "")], checkers=checkers)
+    write_junit(tmp_path / "junit.xml", "run", lambda: [case_of("one", report, "", 1.5)])
     assert ElementTree.parse(tmp_path / "junit.xml").findtext(".//testcase/system-out") == (
         "note: poll never succeeded\nnote: 1 loss by design: wiped-disk"
     )
@@ -170,5 +169,5 @@ def test_a_failure_is_named_after_the_broken_guarantee() -> None:
         ReportedViolation("ReplicationQuorumSuperset", "early", "replication", 1),
         ReportedViolation("NoAckedRecordLost", "late", "records", 2),
     ]
-    case = case_of("one", {"verdict": "invalid", "violations": violations}, "")
+    case = case_of("one", RunReport("invalid", violations=violations), "")
     assert case.message.startswith("NoAckedRecordLost")

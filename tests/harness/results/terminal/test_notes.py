@@ -1,8 +1,13 @@
 """The words for what a verdict leaves open."""
 
 from fencepost.harness.application.results.summary import details
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
+from fencepost.harness.results.runs.report import RunReport
 
 
 def test_a_line_that_the_application_repeats_is_shown_once() -> None:
     about = {"output": ["started", *["retrying"] * 20], "failures": ["it exited with code 1"]}
-    assert details({"violations": [], "application": about}) == [("output", "started"), ("output", "retrying")]
+    assert details(RunReport("unknown", application=ApplicationFacts(**about))) == [
+        ("output", "started"),
+        ("output", "retrying"),
+    ]
