@@ -184,8 +184,8 @@ def _crash(migration: Migration, benchmark: BenchmarkCluster, who: str) -> Crash
     """Crash the node with the role `who`, and measure the downtime for up to three session timeouts."""
     migration.kill(_victims(migration)[who], who == CONTROLLER)
     session_us = max(benchmark.kafka.zookeeper_session_timeout_us, benchmark.kafka.broker_session_timeout_us)
-    ends_us = migration.cluster.now_us + 3 * session_us
-    migration.run(_MIN_OBSERVATION_US)
-    while migration.has_outage and migration.cluster.now_us < ends_us:
-        migration.run(_MIN_OBSERVATION_US // 10)
+    migration.sleep(_MIN_OBSERVATION_US)
+    every_us = _MIN_OBSERVATION_US // 10
+    checks = -(-(3 * session_us - _MIN_OBSERVATION_US) // every_us)
+    migration.wait_until(lambda: not migration.has_outage, checks * every_us, every_us)
     return CrashEffect(who, migration.leaderless(), migration.frozen(), migration.has_outage)

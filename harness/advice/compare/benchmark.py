@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from fencepost.harness.advice.compare import assumptions
+from fencepost.harness.simulation.execution.stepping import Stepper
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import CLASSES, OBSERVE, Event
@@ -104,7 +105,7 @@ class Probe(Node):
             self.schedule(self.RETRY_US, self._ask, attempt + 1)
 
 
-class Benchmark:
+class Benchmark(Stepper):
     """One cluster with a given mode and number of partitions. `recorder` observes it, and `probe` sends it requests.
 
     reload_us: the time that the first controller needed from its election until it was ready; 0 with KRaft.
@@ -117,7 +118,7 @@ class Benchmark:
         self._claimed_us = 0
         self.recorder = ListeningRecorder()
         self.recorder.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
-        self.cluster = _make_cluster(mode, partitions, seed, release, self.recorder)
+        super().__init__(_make_cluster(mode, partitions, seed, release, self.recorder), SECOND_US)
         self.cluster.simulation.reports_copies = False
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
@@ -126,7 +127,7 @@ class Benchmark:
         self.cluster.start()
         self.probe.start()
         self.wait_for(self._is_led)
-        self.run(REST_US)
+        self.sleep(REST_US)
 
     def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         self._claimed_us = event.time_us
@@ -137,28 +138,13 @@ class Benchmark:
     def _is_led(self) -> bool:
         return len(self.controllers()) == 1 and sum(map(len, map(self.led_by, self.cluster.brokers))) == self.partitions
 
-    # --- time -----------------------------------------------------------------------------------------------------
-
-    @property
-    def now_us(self) -> int:
-        return self.cluster.now_us
-
-    def run(self, duration_us: int) -> None:
-        """Let virtual time pass."""
-        self.cluster.run_until(self.now_us + duration_us)
-
     def wait_for(self, done: Callable[[], bool]) -> None:
         """Run until the condition holds. Raises FencepostError if it never does."""
-        deadline_us = self.now_us + TIMEOUT_US
-        while not done():
-            if self.now_us >= deadline_us:
-                raise FencepostError(
-                    f"compare: {self.mode} with {self.partitions} partitions did not become idle in "
-                    f"{TIMEOUT_US // SECOND_US} virtual seconds; please report it"
-                )
-            self.run(SECOND_US)
-
-    # --- roles ----------------------------------------------------------------------------------------------------
+        if not self.wait_until(done, TIMEOUT_US):
+            raise FencepostError(
+                f"compare: {self.mode} with {self.partitions} partitions did not become idle in "
+                f"{TIMEOUT_US // SECOND_US} virtual seconds; please report it"
+            )
 
     def controllers(self) -> list[int]:
         """Return the nodes that consider themselves the active controller."""

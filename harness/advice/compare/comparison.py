@@ -185,7 +185,7 @@ def _measure_all(item: WorkItem) -> list[Measured]:
 
 
 def _measure_once(what: str, benchmark: Benchmark, repetition: int) -> Figures:
-    benchmark.run(repetition * STAGGER_US)
+    benchmark.sleep(repetition * STAGGER_US)
     return MEASUREMENTS[what](benchmark)
 
 

@@ -9,10 +9,12 @@ The operator never waits between steps, so the figures are the time that the clu
 - finalise: each controller is restarted without the migration.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from fencepost.harness.advice.compare import assumptions
 from fencepost.harness.advice.compare.benchmark import SECOND_US, TIMEOUT_US, ListeningRecorder
+from fencepost.harness.simulation.execution.stepping import Stepper
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import composer_with
@@ -54,13 +56,15 @@ def standard_cluster(partitions: int, seed: int) -> BenchmarkCluster:
     return BenchmarkCluster(shape, assumptions.kafka_config(), assumptions.zookeeper_config(), partitions, topics, seed)
 
 
-class Migration:
+class Migration(Stepper):
     """A running migration.
 
     begun_us: the start time of each step, and of "end".
     leaderless_us: the longest time that a partition had no leader.
     frozen_us: the longest time in which metadata could not be changed.
     """
+
+    cluster: MigrationCluster
 
     def __init__(self, setup: BenchmarkCluster) -> None:
         self.begun_us: dict[str, int] = {}
@@ -82,12 +86,13 @@ class Migration:
             ev.NodeStopped: self._on_stopped,
         }
         composer = composer_with((), "migration")
-        self.cluster = MigrationCluster(
+        cluster = MigrationCluster(
             ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), composer, recorder),
             setup.zookeeper,
             OldConsumerConfig(),
             0,
         )
+        super().__init__(cluster, _POLL_US)
         self.cluster.simulation.reports_copies = False
         for server in self.cluster.ensemble.values():
             server.on_committed = None  # only checkers need this callback
@@ -100,33 +105,32 @@ class Migration:
     def _settle(self) -> None:
         """Hold the migration until the ZooKeeper-mode controller has finished its startup work."""
         self.cluster.hold_migration(None, True)
-        while not self.cluster.roles()["active-controller"] and self.cluster.now_us < TIMEOUT_US:
-            self.run(SECOND_US)
-        self.run(_REST_US)
+        self.wait_until(lambda: self.cluster.roles()["active-controller"], TIMEOUT_US, SECOND_US)
+        self.sleep(_REST_US)
         self.cluster.hold_migration(None, False)
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def run_to(self, step: str) -> None:
         """Run until a step, or "end", has begun. Raises FencepostError if it never does."""
-        while step not in self.begun_us:
-            if self.cluster.now_us >= TIMEOUT_US:
-                raise FencepostError(
-                    f"a migration did not reach the step {step} in {TIMEOUT_US // SECOND_US} virtual "
-                    "seconds; please report it"
-                )
-            self.run(_POLL_US)
-            if self.cluster.plan.is_done:
-                self.begun_us.setdefault("end", self.cluster.now_us)
 
-    def run(self, duration_us: int) -> None:
-        """Let virtual time pass."""
-        self.cluster.run_until(self.cluster.now_us + duration_us)
+        def has_begun() -> bool:
+            if self.cluster.plan.is_done:
+                self.begun_us.setdefault("end", self.now_us)
+            return step in self.begun_us
+
+        self._wait_for(has_begun, step)
 
     def run_to_claim(self) -> None:
-        """Run until the quorum has claimed /controller during the take-over."""
-        while self._frozen_since_us is None and "restart" not in self.begun_us:
-            self.run(_POLL_US)
+        """Run until the quorum has claimed /controller during the take-over. Raises FencepostError if it never does."""
+        self._wait_for(lambda: self._frozen_since_us is not None or "restart" in self.begun_us, "take-over")
+
+    def _wait_for(self, condition: Callable[[], bool], step: str) -> None:
+        if not self.wait_until(condition, TIMEOUT_US):
+            raise FencepostError(
+                f"a migration did not reach the step {step} in {TIMEOUT_US // SECOND_US} virtual seconds; "
+                "please report it"
+            )
 
     def kill(self, node: int, controls: bool) -> None:
         """Kill a node, hold the migration, and start to measure downtime from zero.
@@ -136,7 +140,7 @@ class Migration:
         self.cluster.hold_migration(None, True)
         self.leaderless_us = self.frozen_us = 0
         if controls and self._frozen_since_us is None:
-            self._frozen_since_us = self.cluster.now_us
+            self._frozen_since_us = self.now_us
         self.cluster.kill(node)
 
     def led_by(self, broker_id: int) -> int:
@@ -151,13 +155,11 @@ class Migration:
 
     def leaderless(self) -> int:
         """Return the time without a partition leader (`leaderless_us`), including outages that have not ended."""
-        return max(
-            [self.leaderless_us, *(self.cluster.now_us - since_us for since_us in self._leaderless_since_us.values())]
-        )
+        return max([self.leaderless_us, *(self.now_us - since_us for since_us in self._leaderless_since_us.values())])
 
     def frozen(self) -> int:
         """Return the time in which metadata could not change (`frozen_us`), including a freeze that has not ended."""
-        return max(self.frozen_us, 0 if self._frozen_since_us is None else self.cluster.now_us - self._frozen_since_us)
+        return max(self.frozen_us, 0 if self._frozen_since_us is None else self.now_us - self._frozen_since_us)
 
     @property
     def has_outage(self) -> bool:

@@ -37,8 +37,8 @@ def return_together(driver: Driver, waits: Waits, faults: Sequence[int], running
     """
     held = driver.inject([Fault(ISOLATION, duration_us=0, target=f"node {node}") for node in running])
     for number in faults:
-        driver.repair(number)
-    is_empty = driver.wait(lambda: leader_has_topic(driver.cluster, topic) is False, waits.election_us)
+        driver.end(number)
+    is_empty = driver.wait_until(lambda: leader_has_topic(driver.cluster, topic) is False, waits.election_us)
     for number in held:
-        driver.repair(number)
+        driver.end(number)
     return is_empty

@@ -58,7 +58,7 @@ class ScenarioClients:
         """Return whether a new write or commit of the client succeeds in time. The client keeps retrying."""
         driver, end_us = self._driver, self._driver.now_us + limit_us
         operations = consume(client) if client in (CONSUMER, PROBE) else (self.write(confirmed=True),)
-        while driver.wait(lambda: driver.is_idle(client), end_us - driver.now_us):
+        while driver.wait_until(lambda: driver.is_idle(client), end_us - driver.now_us):
             if is_ok(driver.call(client, max(end_us - driver.now_us, self._waits.answer_us), *operations)):
                 return True
             if driver.now_us >= end_us:
@@ -87,4 +87,4 @@ class ScenarioClients:
         if self._producer.acks == "0":
             driver.sleep(self.hop_us * 3 // 2)
         else:
-            driver.wait(lambda: len(copies.acknowledged) >= wanted, self._waits.answer_us)
+            driver.wait_until(lambda: len(copies.acknowledged) >= wanted, self._waits.answer_us)

@@ -216,7 +216,7 @@ class ScriptedRun:
         brokers = self._cluster.running_brokers()
         hosted = [brokers[self._ids[position]].replica_manager.partitions for position in self._layout.replicas]
         logs = [partitions[PARTITION].log for partitions in hosted]
-        if not self._driver.wait(lambda: all(log.local_start_offset for log in logs), self._waits.resume_us):
+        if not self._driver.wait_until(lambda: all(log.local_start_offset for log in logs), self._waits.resume_us):
             raise NoEvidenceError("no record moved to tiered storage before the failure")
         self._driver.sleep(self._cluster.simulation.latencies.dirty_expire_us)
 
@@ -301,7 +301,7 @@ class ScriptedRun:
         for node, records in before.items():
             copies.note_destroyed(node, records)
         for number in held:
-            driver.repair(number)
+            driver.end(number)
         stopping = [hit.position for hit in hits if hit.kind == STOP]
         if stopping:
             self._await_stop(stopping)
@@ -365,7 +365,7 @@ class ScriptedRun:
                 if nodes.isdisjoint(cluster.leaders_of(PARTITION)):
                     break
                 self._clients.write_pair()
-        if not self._driver.wait(lambda: not any(map(cluster.is_running, nodes)), 2 * self._waits.detect_us):
+        if not self._driver.wait_until(lambda: not any(map(cluster.is_running, nodes)), 2 * self._waits.detect_us):
             self._inject([Hit(CRASH, position) for position in positions if cluster.is_running(self._ids[position])])
             self._driver.sleep(self._waits.detect_us)
         self._driver.sleep(self._waits.step_us)
@@ -387,11 +387,11 @@ class ScriptedRun:
         for position in order:
             before = self._copies.on_disk(self._ids[position])
             for number in self._down.pop(position):
-                self._driver.repair(number)
+                self._driver.end(number)
             # The model empties a failed log directory only when it is replaced.
             self._copies.note_destroyed(self._ids[position], before)
             if self._down and position < self._layout.brokers:
-                has_leader = self._driver.wait(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
+                has_leader = self._driver.wait_until(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
                 if has_leader and not had_leader:
                     self.overtaken = next((one for one in self._down if self._ids[one] in self._copies.damaged), None)
                 had_leader = has_leader
@@ -402,7 +402,7 @@ class ScriptedRun:
     # --- after the repair -----------------------------------------------------------------------------------------
 
     def _await_recovery(self) -> bool:
-        return self._driver.wait(self._supervise, 2 * self._waits.resume_us)
+        return self._driver.wait_until(self._supervise, 2 * self._waits.resume_us)
 
     def _supervise(self) -> bool:
         """Restart nodes that exited, and return whether the cluster has recovered.

@@ -117,7 +117,7 @@ class _Run:
         #: The members that poll, and for each partition the time and the member of its last record.
         self._members: list[int] = []
         self._read: dict[str, tuple[int, int]] = {}
-        if not driver.wait(lambda: has_recovered(driver.cluster.describe()), 2 * self._waits.resume_us):
+        if not driver.wait_until(lambda: has_recovered(driver.cluster.describe()), 2 * self._waits.resume_us):
             raise _NotMeasuredError("the cluster does not start with these settings")
         self._call(
             _PRODUCER,
@@ -183,7 +183,7 @@ class _Run:
         times_us[JOIN] = max(self._join().values())
         for case in (LEAVE, CRASH):
             self._members.remove(_NEW)
-            self._driver.wait(lambda: self._driver.is_idle(_NEW), LIMIT_US)
+            self._driver.wait_until(lambda: self._driver.is_idle(_NEW), LIMIT_US)
             member = self._driver.cluster.clients[_NEW].consumer.member
             assert member is not None
             member.close(leave=case == LEAVE)

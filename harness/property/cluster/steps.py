@@ -22,6 +22,7 @@ from fencepost.harness.property.untraced import untraced
 from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.running_state import ReadOnly, RunningState
+from fencepost.harness.simulation.execution.stepping import advance_until
 from fencepost.harness.simulation.spec.operations.reading import read_written
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_tiered_topics, with_required_quorum
 from fencepost.harness.simulation.workload.clients import membership
@@ -194,7 +195,7 @@ class ClusterSteps:
         for index in filter(injector.is_active, positions):
             self._check_can_end(self._faults[index])
             self._faults[index] = replace(self._faults[index], duration_us=self._now_us - injector.fired_us[index])
-            execution.cluster.simulation.scheduler.move(injector.end_timers[index], self._now_us)
+            execution.end_fault(index, self._now_us)
         self._pass(STEP_US)
 
     def _check_can_end(self, fault: Fault) -> None:
@@ -221,13 +222,8 @@ class ClusterSteps:
         if not callable(condition):
             raise InputError(f"{where}: it takes a function, such as lambda state: state.controller is not None")
         timeout_us, every_us = _read_time_us(timeout, where), max(1, _read_time_us(every, where))
-        end_us = self._now_us + timeout_us
-        while not condition(self._new_state()):
-            if self._now_us >= end_us:
-                raise AssertionError(
-                    f"{where}: the condition did not hold within {duration(timeout_us)} of virtual time"
-                )
-            self._pass(min(every_us, end_us - self._now_us))
+        if not advance_until(self, self._pass, lambda: condition(self._new_state()), timeout_us, every_us):
+            raise AssertionError(f"{where}: the condition did not hold within {duration(timeout_us)} of virtual time")
         return self._new_state()
 
     def _pass(self, time_us: int) -> None:

@@ -245,6 +245,10 @@ class Execution:
         self.injector.add(faults)
         scheduler.backdate(since, self._last_fault_sequence)
 
+    def end_fault(self, index: int, time_us: int) -> None:
+        """Let an active fault end at this time, as if the spec had given it that duration."""
+        self.cluster.simulation.scheduler.move(self.injector.end_timers[index], time_us)
+
     def leave_out(self, index: int) -> bool:
         """Cancel a fault, or end it now, so that the verdict no longer demands it. Return False if it is over."""
         if not self.injector.leave_out(index):

@@ -179,5 +179,5 @@ def test_the_model_fails_over_between_the_limits_of_a_pause(mode, version):
         return registration is None or registration.fenced
 
     driver.cluster.pause(paused)
-    assert not driver.wait(is_gone, limit.earliest_us)
-    assert driver.wait(is_gone, limit.timeout_us * 3 // 2 - limit.earliest_us)
+    assert not driver.wait_until(is_gone, limit.earliest_us)
+    assert driver.wait_until(is_gone, limit.timeout_us * 3 // 2 - limit.earliest_us)

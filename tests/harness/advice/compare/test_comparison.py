@@ -91,7 +91,7 @@ def test_a_partition_reported_as_writable_accepts_writes(mode):
         answers = []
         request = ProduceRequest(topic, int(index), ("a",), -1, SECOND_US)
         benchmark.probe.request(leader, "probe", request, SECOND_US, answers.append)
-        benchmark.run(SECOND_US)
+        benchmark.sleep(SECOND_US)
         assert (leader != controller, answers[0].error) == (True, None)
 
 
