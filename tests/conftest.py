@@ -19,6 +19,7 @@ import pytest
 from examples_budget import IS_SOAK
 from folder_times import FolderTimes
 from hypothesis import HealthCheck, settings
+from prerequisites import MissingPrerequisites
 from sampled_seeds import surplus_seeds
 
 from fencepost.harness.runtime.pool import Pool
@@ -83,6 +84,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(MissingPrerequisites())
     if config.option.folder_times:
         config.pluginmanager.register(FolderTimes())
     for marker, meaning in _LEFT_OUT.items():

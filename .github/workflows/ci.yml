@@ -35,6 +35,9 @@ jobs:
         with:
           path: ~/.cache/fencepost
           key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/real/java/**', 'harness/cli/commands/real/kafka.py') }}
+      - name: Allow the network namespaces of real brokers
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
         env:
           PYTHON: python${{ matrix.python }}
+          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper

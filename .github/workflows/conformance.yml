@@ -20,10 +20,13 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - name: Install the servers that the tests start
-        run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends postgresql redis-server
+      - name: Install MongoDB, for which Ubuntu has no package
+        run: |
+          "$CONDA/bin/conda" create -q -y -p "$RUNNER_TEMP/mongodb" --override-channels -c conda-forge mongodb
+          sudo ln -s "$RUNNER_TEMP/mongodb/bin/mongod" /usr/local/bin/mongod
       - name: Allow the network namespaces of real brokers
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run conformance
         env:
           PYTHON: python3.11
+          FENCEPOST_REQUIRE: chromium compose go java kafka maven mongodb mysql namespaces node postgresql redis zookeeper

@@ -20,4 +20,9 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - run: make test-latest PYTHON=python3.11
+      - name: Allow the network namespaces of real brokers
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run test-latest
+        env:
+          PYTHON: python3.11
+          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper

@@ -19,4 +19,5 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      # The quick tests need no server or browser, so FENCEPOST_REQUIRE is not set.
       - run: make quick PYTHON=python3.11

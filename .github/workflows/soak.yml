@@ -20,13 +20,12 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - name: Install the servers that the tests start
-        run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends postgresql redis-server
       - name: Allow the network namespaces of real brokers
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run soak
         env:
           PYTHON: python3.11
+          FENCEPOST_REQUIRE: chromium go java kafka maven mysql namespaces postgresql redis zookeeper
       - name: Keep the failing runs
         if: failure()
         uses: actions/upload-artifact@v4

@@ -13,7 +13,6 @@ import pytest
 from command_line import Command, in_process
 from inventory import MODULES, inventory, missing, recorded
 from locations import FORMAT_1, ROOT
-from real_sandbox import why_not
 from skipped_waits import needs_skipping
 
 from fencepost.harness.results.runs.loading import stored_report
@@ -83,13 +82,11 @@ def test_campaigns_summaries_open() -> None:
     [
         "",
         pytest.param("slow", marks=[pytest.mark.soak, needs_skipping]),
-        pytest.param("real", marks=pytest.mark.conformance),
+        pytest.param("real", marks=[pytest.mark.conformance, pytest.mark.needs("namespaces")]),
     ],
 )
 @pytest.mark.explains
 def test_nothing_that_was_released_is_missing_and_all_is_recorded(part: str) -> None:
-    if part == "real" and (why := why_not()):
-        pytest.skip(why)
     released = recorded(present := inventory(part))
     assert missing(released, present) == [], "these are released, and must keep working"
     command = f"python tests/support/inventory.py {part}".strip()

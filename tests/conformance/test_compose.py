@@ -3,12 +3,12 @@
 import json
 import os
 import shlex
-import shutil
 import subprocess
 from pathlib import Path
 from random import Random
 
 import pytest
+from prerequisites import compose_command, require
 
 from fencepost.harness.formats.compose.interpolation import UNSET
 from fencepost.harness.formats.compose.project import default_files, read_project, sources_of
@@ -114,10 +114,8 @@ class Generator:
 
 @pytest.fixture(scope="module")
 def compose() -> list[str]:
-    for words in (["docker-compose"], ["docker", "compose"]):
-        if shutil.which(words[0]) and not subprocess.run([*words, "version"], capture_output=True).returncode:
-            return words
-    pytest.skip("it needs Docker Compose, such as conda-forge's package docker-compose")
+    require("compose")
+    return compose_command()
 
 
 def ours(project):

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from kafka_configs import RELEASES, answers, definitions
+from prerequisites import report_missing
 
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
@@ -119,7 +120,7 @@ def real(version: str, files: list[Path] | None = None) -> list:
     try:
         return definitions(version) if files is None else answers(version, files)
     except (InputError, RuntimeError) as error:
-        pytest.skip(str(error))
+        report_missing("kafka", str(error))
 
 
 def modelled_defaults(release: str) -> dict[str, str]:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from locations import ROOT
+from prerequisites import require_program
 
 pytestmark = pytest.mark.conformance
 
@@ -21,8 +22,7 @@ pytestmark = pytest.mark.conformance
     ids=["junit", "go"],
 )
 def test_the_example_passes(example: str, command: list[str], passed: str, tmp_path: Path) -> None:
-    if shutil.which(command[0]) is None:
-        pytest.skip(f"{command[0]} was not found, so examples/{example} cannot be run")
+    require_program(command[0])
     folder = shutil.copytree(ROOT / "examples" / example, tmp_path / example)
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)

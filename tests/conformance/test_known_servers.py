@@ -13,6 +13,7 @@ import pymongo
 import pymysql
 import pytest
 import redis
+from prerequisites import providing
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.deployment.known_servers import SERVERS, Wanted
@@ -20,17 +21,14 @@ from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.items import MOST_BYTES
 from fencepost.harness.application.effects.places import Demands
 from fencepost.harness.application.effects.reading import DATABASE, TABLE, WRITTEN_TABLE, read_dump
-from fencepost.histories.errors import InputError
 
 pytestmark = pytest.mark.conformance
 
 
 @contextmanager
 def started(server: str, **keys: str) -> Iterator[LiveCluster]:
-    try:
+    with providing(server):
         SERVERS[server](Wanted("", None, None, ""))
-    except InputError as error:
-        pytest.skip(str(error))
     with LiveCluster(brokers=1, controllers=1, dependencies={"db": {"server": server, **keys}}) as cluster:
         yield cluster
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from locations import ROOT
 
-pytestmark = [pytest.mark.conformance, pytest.mark.skipif(not shutil.which("mvn"), reason="mvn was not found")]
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
 
 
 @pytest.mark.parametrize(

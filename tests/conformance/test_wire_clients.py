@@ -1,7 +1,6 @@
 """Unmodified clients in Go and Java work through failovers of the simulated cluster."""
 
 import json
-import shutil
 import subprocess
 import time
 from collections.abc import Iterator
@@ -10,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from prerequisites import require
 
 pytest.importorskip("kio", reason="kio is not installed, so there is no wire protocol")
 
@@ -56,8 +56,7 @@ def output_of(command: list[str], text: str = "", folder: Path | None = None) ->
 
 
 def test_franz_go_copies_each_record_once(tmp_path: Path) -> None:
-    if shutil.which("go") is None:
-        pytest.skip("go was not found, so franz-go cannot be tested")
+    require("go")
     output_of(["go", "build", "-buildvcs=false", "-o", str(tmp_path / "copy"), "."], folder=SOURCES / "franz")
     faults = kill_at("producing:input", 50), kill_at("ending-transaction", 3), kill_at("fetched:output")
     with cluster(*faults) as servers:
@@ -68,8 +67,7 @@ def test_franz_go_copies_each_record_once(tmp_path: Path) -> None:
 @pytest.mark.exhaustive
 def test_kafka_streams_counts_each_word_once(tmp_path: Path) -> None:
     jars_or_skip(VERSION)
-    if shutil.which("mvn") is None or shutil.which("javac") is None:
-        pytest.skip("Maven or a JDK was not found, so Kafka Streams cannot be tested")
+    require("java", "maven")
     output_of(
         [
             "mvn",

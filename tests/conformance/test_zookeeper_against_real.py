@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
+from prerequisites import report_missing
 from real_side.zookeeper import real_ensemble, why_not
 
 from fencepost.model.protocol.zookeeper import (
@@ -26,8 +27,12 @@ from fencepost.model.protocol.zookeeper import (
     SetDataOp,
 )
 
-_reason = why_not()
-pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+
+@pytest.fixture(scope="module", autouse=True)
+def _jars() -> None:
+    if why := why_not():
+        report_missing("zookeeper", why)
+
 
 #: Paths below the root without ACLs. `exists` is tested only on these, because 3.8.0 ignores ACLs for it.
 OPEN_PATHS = ("/a", "/b", "/a/a", "/a/b", "/b/x")

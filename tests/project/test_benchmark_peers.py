@@ -1,7 +1,6 @@
 """The benchmarks beside Porcupine and AWDIT."""
 
 import re
-import shutil
 from pathlib import Path
 
 import pytest
@@ -43,7 +42,7 @@ def test_a_folder_without_histories_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(shutil.which("go") is None, reason="it needs Go")
+@pytest.mark.needs("go")
 @pytest.mark.parametrize(("read", "verdict"), [(1, "valid"), (2, "invalid")])
 def test_the_pinned_porcupine_checks_a_history(tmp_path: Path, read: int, verdict: str) -> None:
     events = [":invoke\t:write\t1", ":ok\t:write\t1", ":invoke\t:read\tnil", f":ok\t:read\t{read}"]

@@ -16,7 +16,6 @@ import pytest
 import yaml
 from documents import DOCS
 from locations import ROOT
-from real_sandbox import why_not
 
 from docs.transcripts import follow
 
@@ -73,7 +72,7 @@ def test_the_corrected_service_passes(project: Path, command: str) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.skipif(why_not() is not None, reason=why_not() or "")
+@pytest.mark.needs("namespaces")
 @pytest.mark.parametrize("scenario", ["lost-ack", pytest.param("all", marks=pytest.mark.exhaustive)])
 def test_a_release_passes_on_real_brokers(project: Path, scenario: str) -> None:
     write_files(project)

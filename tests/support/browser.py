@@ -9,15 +9,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
-
-_NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+from prerequisites import BROWSERS, require
 
 
 def _command(profile: Path) -> list[str]:
-    browser = next(filter(None, map(shutil.which, _NAMES)), None)
-    if browser is None:
-        pytest.skip("no Chromium here")
+    require("chromium")
+    browser = next(filter(None, map(shutil.which, BROWSERS)))
     quiet = ("--disable-gpu", "--disable-extensions", "--no-first-run", "--disable-background-networking")
     return [browser, "--headless", "--no-sandbox", *quiet, f"--user-data-dir={profile}"]
 

@@ -6,13 +6,12 @@ FENCEPOST_CONFORMANCE=500 asks for that many. Without it a few are drawn, the sa
 import os
 from pathlib import Path
 
-import pytest
 from hypothesis import HealthCheck, settings
 from model_side.release_39 import VERSION as OLDEST
+from prerequisites import providing
 from real_side.node import VERSIONS
 
 from fencepost.harness.real.java.distributions import kafka_artifacts
-from fencepost.histories.errors import InputError
 
 _WANTED = os.environ.get("FENCEPOST_CONFORMANCE")
 #: Whether this is `make conformance-all`.
@@ -33,10 +32,8 @@ def few_or_all(few: int) -> settings:
 
 def jars_or_skip(version: str) -> Path:
     """Return the folder with that version's jars. Skips the test if they cannot be fetched."""
-    try:
+    with providing("kafka"):
         return kafka_artifacts(version)
-    except InputError as error:
-        pytest.skip(str(error))
 
 
 def compared_versions() -> tuple[str, ...]:

@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -94,7 +93,7 @@ def test_a_fixed_address_reaches_the_cluster(run: Exec, host: str) -> None:
 
 @needs_library
 @pytest.mark.soak
-@pytest.mark.skipif(not shutil.which("go"), reason="it needs Go")
+@pytest.mark.needs("go")
 def test_a_fixed_name_works_in_go(run: Exec) -> None:
     Path("main.go").write_text(DIALLER)
     subprocess.run(["go", "build", "main.go"], check=True)
@@ -142,7 +141,8 @@ for port in {refusing}, {target[1]}: print(create_connection(('127.0.0.1', port)
 
 @needs_library
 @pytest.mark.soak
-@pytest.mark.skipif(not (shutil.which("go") and can_trap()), reason="it needs Go and seccomp")
+@pytest.mark.needs("go")
+@pytest.mark.skipif(not can_trap(), reason="it needs seccomp")
 def test_localhost_and_a_fixed_port_work_in_go(run: Exec) -> None:
     with free_port() as own, free_port() as broker:
         listen = f'func init() {{ if _, e := net.Listen("tcp", "localhost:{own}"); e != nil {{ panic(e) }} }}'
@@ -191,7 +191,7 @@ def test_an_address_that_no_proxy_can_stand_for_is_refused(text: str) -> None:
         read_address(text)
 
 
-@pytest.mark.skipif(not shutil.which("redis-server"), reason="it needs Redis")
+@pytest.mark.needs("redis")
 def test_redis_starts_with_its_script_behind_a_fixed_port(tmp_path: Path) -> None:
     (tmp_path / "keys").write_text("SET stock 41\n")
     with free_port() as port:

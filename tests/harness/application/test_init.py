@@ -1,7 +1,6 @@
 """`exec --init`: from a project's files, and with a sample."""
 
 import json
-import shutil
 import sys
 import tomllib
 from collections.abc import Iterator
@@ -369,7 +368,7 @@ def test_only_its_port_tells_which_service_takes_the_requests(
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not shutil.which("redis-server"), reason="it needs Redis")
+@pytest.mark.needs("redis")
 @pytest.mark.parametrize(("expiry", "places"), [("", ["redis:order:*"]), ("EX 999", [])])
 def test_keys_in_redis_are_followed_or_asked_for(fencepost: Command, expiry: str, places: list[str]) -> None:
     pytest.importorskip("aiokafka")
@@ -440,7 +439,8 @@ def test_a_failed_start_is_the_first_reason_of_a_first_run(fencepost: Command) -
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not (shutil.which("redis-server") and can_redirect()), reason="it needs Redis and hosts")
+@pytest.mark.needs("redis")
+@pytest.mark.skipif(not can_redirect(), reason="it needs the library of hosts")
 def test_a_command_gets_the_compose_names_of_the_databases_that_it_uses(fencepost: Command) -> None:
     pytest.importorskip("aiokafka")
     store = 'os.system(f"redis-cli -h store.invalid SET order:{number} 1 >/dev/null 2>&1") #'

@@ -2,7 +2,6 @@
 
 import json
 import shlex
-import shutil
 import socket
 import sys
 import tomllib
@@ -172,7 +171,8 @@ def test_the_script_is_found_or_asked_for(tmp_path, files, is_found):
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not (can_trap() and shutil.which("psql")), reason="it needs seccomp and PostgreSQL")
+@pytest.mark.needs("postgresql")
+@pytest.mark.skipif(not can_trap(), reason="it needs seccomp")
 @pytest.mark.parametrize("is_in_compose", [False, True])
 def test_the_compose_file_beside_a_command_gives_its_database(init, is_in_compose):
     with socket.create_server(("127.0.0.1", 0)) as developers_database:

@@ -1,6 +1,5 @@
 """The faults of a dependency against a real PostgreSQL, and the example that uses one."""
 
-import glob
 import json
 import os
 import re
@@ -18,9 +17,7 @@ from locations import ROOT
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.results import load
 
-pytestmark = pytest.mark.skipif(
-    not (shutil.which("initdb") or glob.glob("/usr/lib/postgresql/*/bin/initdb")), reason="it needs PostgreSQL"
-)
+pytestmark = pytest.mark.needs("postgresql")
 Exec = Callable[..., dict[str, Any]]
 ORDER = '{"order_id": "${id}", "customer": "ada", "item": "lamp"}'
 ANSWERS = {"url": "http://127.0.0.1:{port}/orders", "body": ORDER}

@@ -1,6 +1,5 @@
 """A stalled program says where it waits, whatever its runtime."""
 
-import shutil
 import subprocess
 import sys
 import time
@@ -32,17 +31,29 @@ func main() { os.Create("up"); time.Sleep(time.Hour) }
     [
         ("app.py", PYTHON, ["true"], [sys.executable, "app.py"], "app.py:3 in ship, from app.py:4 in <module>"),
         pytest.param(
-            "App.java", JAVA, ["javac"], "java App; true", "App.java:2 in App.main", marks=pytest.mark.conformance
+            "App.java",
+            JAVA,
+            ["javac"],
+            "java App; true",
+            "App.java:2 in App.main",
+            marks=[pytest.mark.conformance, pytest.mark.needs("java")],
         ),
-        pytest.param("app.go", GO, ["go", "build"], "./app", "app.go:3 in main.main", marks=pytest.mark.conformance),
+        pytest.param(
+            "app.go",
+            GO,
+            ["go", "build"],
+            "./app",
+            "app.go:3 in main.main",
+            marks=[pytest.mark.conformance, pytest.mark.needs("go")],
+        ),
     ],
     ids=["python", "jvm", "go"],
 )
 def test_the_place_is_shown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, source: str, build: list[str], command: str, place: str
 ) -> None:
-    if shutil.which(build[0]) is None or sys.platform != "linux":
-        pytest.skip(f"it needs Linux and {build[0]}")
+    if sys.platform != "linux":
+        pytest.skip("it needs Linux")
     monkeypatch.chdir(tmp_path)
     Path(file).write_text(source)
     subprocess.run([*build, file], check=True)

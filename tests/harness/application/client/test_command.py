@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 from locations import ROOT
+from prerequisites import require_program
 
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
@@ -171,8 +172,7 @@ def test_an_example_driver_builds_as_its_page_says(
     row: tuple[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     build, command = row
-    if shutil.which(build.split()[0]) is None:
-        pytest.skip(f"{build.split()[0]} is not installed")
+    require_program(build.split()[0])
     monkeypatch.chdir(shutil.copytree(EXAMPLES, tmp_path / "drivers"))
     subprocess.run(build, shell=True, check=True)
     assert describe(shlex.split(command)[3:], {}).version[0].isdigit()
@@ -193,7 +193,7 @@ def test_a_shipped_driver_logs_in_with_oauth(library: str) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.skipif(shutil.which("mvn") is None, reason="mvn is not installed")
+@pytest.mark.needs("java", "maven")
 def test_the_java_driver_logs_in_with_oauth(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     build, command = next(row for row in BUILDS if row[0].startswith("mvn"))
     monkeypatch.chdir(shutil.copytree(EXAMPLES, tmp_path / "drivers"))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from command_line import in_process
-from real_sandbox import why_not
+from prerequisites import require
 
 from fencepost.harness.application.real_brokers.batch_names import BatchNames
 from fencepost.harness.simulation.spec.spec import config_of
@@ -82,7 +82,7 @@ def test_each_copy_in_a_log_needs_an_attempt_of_its_own():
 
 
 @pytest.mark.conformance
-@pytest.mark.skipif(why_not() is not None, reason=why_not() or "")
+@pytest.mark.needs("namespaces")
 @pytest.mark.parametrize(
     ("program", "scenario", "verdict"),
     [("careless", "crash-after-commit", "invalid"), ("careful", "leader-crash", "valid")],
@@ -101,10 +101,9 @@ def test_the_pipelines(program, scenario, verdict, tmp_path):
 
 @pytest.mark.conformance
 @pytest.mark.exhaustive
-@pytest.mark.skipif(why_not() is not None, reason=why_not() or "")
+@pytest.mark.needs("namespaces")
 def test_the_java_driver_uses_version_2_of_the_transaction_protocol(tmp_path):
-    if shutil.which("mvn") is None or shutil.which("javac") is None:
-        pytest.skip("Maven or a JDK was not found, so the Java driver cannot be built")
+    require("java", "maven")
     drivers = shutil.copytree(EXAMPLE.with_name("drivers"), tmp_path / "drivers")
     build, usage = re.findall(
         r"\| Java client \| `(.+)` \| `fencepost client (.+)` \|", (drivers / "README.md").read_text()

@@ -173,7 +173,7 @@ def test_an_event_loop_with_a_broker_is_not_made_to_rest() -> None:
     assert clock_s < 1.1 * cpu_s + 0.02
 
 
-@pytest.mark.skipif(shutil.which("javac") is None, reason="needs a JDK")
+@pytest.mark.needs("java")
 @pytest.mark.soak
 def test_a_java_thread_rests_only_once_its_selector_has_a_broker() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:

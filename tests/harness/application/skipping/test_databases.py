@@ -1,12 +1,12 @@
 """The databases that a run starts are on its clock, and begin from a prepared copy."""
 
 import json
-import shutil
 import sys
 from pathlib import Path
 
 import pytest
 from command_line import in_process
+from prerequisites import require
 
 from fencepost.harness.application.dependencies.prepared import fill, preparing_once
 from fencepost.harness.application.skipping.support import library, why_unsupported
@@ -39,18 +39,19 @@ producer.flush()
 
 
 @pytest.mark.parametrize(
-    ("server", "client"),
+    "server",
     [
-        ("postgresql", "psql"),
-        pytest.param("mysql", "mysql", marks=pytest.mark.soak),
-        pytest.param("redis", "redis-cli", marks=pytest.mark.soak),
+        "postgresql",
+        pytest.param("mysql", marks=pytest.mark.soak),
+        pytest.param("redis", marks=pytest.mark.soak),
     ],
 )
 def test_the_clock_jumps_between_calls_and_the_database_has_its_time(
-    server: str, client: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+    server: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    if why_unsupported(library()) or not shutil.which(client):
-        pytest.skip(f"it needs {server}, and waits that can be skipped")
+    require(server)
+    if why := why_unsupported(library()):
+        pytest.skip(why)
     monkeypatch.chdir(tmp_path)
     Path("fencepost.toml").write_text(f'topic = "out"\nbrokers = 1\ncontrollers = 1\ndependency.db = "{server}"')
     options = ("--json", "--skip-waits", "--config", ".")

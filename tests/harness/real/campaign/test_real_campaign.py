@@ -12,12 +12,11 @@ from xml.etree import ElementTree
 
 import pytest
 from command_line import in_process
-from real_sandbox import why_not
 
 from fencepost.harness.real.campaign import one_run
 from fencepost.harness.runtime import pool
 
-pytestmark = [pytest.mark.conformance, pytest.mark.skipif(why_not() is not None, reason=why_not() or "")]
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("namespaces")]
 ONE_NODE = ["--combined", "--brokers", "1", "--controllers", "1", "--faults", "pause", "--duration", "10s"]
 
 

@@ -8,13 +8,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from real_sandbox import run, start, why_not
+from real_sandbox import run, start
 
 from fencepost.harness.real.hosts.preload import library
 from fencepost.harness.real.network import packet_delay
 
-_reason = why_not()
-pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+pytestmark = pytest.mark.needs("namespaces")
 #: Long enough for a busy machine.
 _PATIENCE_S = 120
 

@@ -6,19 +6,17 @@ import signal
 import subprocess
 import sys
 import time
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
 import pytest
 from declared_fields import differences
 from documents import DOCS, assert_as_shown
-from real_sandbox import why_not
+from prerequisites import providing
 
 from docs.transcripts import follow
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
-from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history
 
@@ -38,18 +36,14 @@ _SCHEDULE = [
 ]
 
 
-def _missing() -> str | None:
-    if find_spec("kazoo") is None:
-        return "real ZooKeeper cannot be tested: kazoo is not installed (it comes with the extra `dev`)"
-    try:
+@pytest.fixture(scope="module", autouse=True)
+def _jars() -> None:
+    pytest.importorskip("kazoo")
+    with providing("zookeeper"):
         java_command(zookeeper_class_path(), "")
-    except InputError as error:
-        return f"real ZooKeeper cannot be tested: {error}"
-    return why_not()
 
 
-_reason = _missing()
-pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+pytestmark = pytest.mark.needs("namespaces")
 
 
 def _start(folder: Path, *arguments: str) -> subprocess.Popen[str]:

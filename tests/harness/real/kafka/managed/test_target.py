@@ -7,7 +7,6 @@ import json
 import os
 import subprocess
 import sys
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -15,13 +14,12 @@ import pytest
 from declared_fields import differences
 from documents import DOCS, assert_as_shown
 from exhaustive import first_or_all
-from real_sandbox import why_not
+from prerequisites import providing
 
 from docs.transcripts import follow
 from fencepost import read_history
 from fencepost.harness.real.conform.real_run import read_real_run
 from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, kafka_class_path
-from fencepost.histories.errors import InputError
 
 #: Long enough for a busy machine.
 _PATIENCE_S = 600
@@ -35,19 +33,15 @@ _LAST_IN_SYNC = [
 ]
 
 
-def _missing() -> str | None:
+@pytest.fixture(scope="module", autouse=True)
+def _jars() -> None:
     for module in ("kafka", "kio", "kazoo"):
-        if find_spec(module) is None:
-            return f"real Kafka cannot be tested: {module} is not installed (it comes with the extra `dev`)"
-    try:
+        pytest.importorskip(module)
+    with providing("kafka"):
         java_command(kafka_class_path(version=_VERSION), "")
-    except InputError as error:
-        return f"real Kafka cannot be tested: {error}"
-    return why_not()
 
 
-_reason = _missing()
-pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+pytestmark = pytest.mark.needs("namespaces")
 
 
 def _run_schedule(

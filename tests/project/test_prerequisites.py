@@ -1,0 +1,94 @@
+"""A missing server or browser skips its tests on a laptop, and fails the job in a workflow."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+from locations import ROOT
+from prerequisites import FETCHED, PREREQUISITES, VARIABLE
+
+CONFTEST = """
+import prerequisites
+prerequisites.PREREQUISITES.update(redis=lambda: "no such program", go=lambda: None)
+def pytest_configure(config):
+    config.pluginmanager.register(prerequisites.MissingPrerequisites())
+"""
+TESTS = """
+import pytest
+from prerequisites import require
+@pytest.fixture(scope="module")
+def server(): raise RuntimeError("the marker must come first")
+@pytest.mark.needs("redis")
+def test_marked(server): pass
+def test_calling(): require("go", "redis")
+@pytest.mark.needs("go")
+def test_provided(): pass
+"""
+
+
+def run_pytest(folder: Path, required: str, *options: str) -> subprocess.CompletedProcess[str]:
+    (folder / "conftest.py").write_text(CONFTEST)
+    (folder / "test_it.py").write_text(TESTS)
+    variables = {VARIABLE: required, "PYTHONPATH": str(ROOT / "tests/support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    command = [sys.executable, "-m", "pytest", "-q", "-rs", *options]
+    return subprocess.run(command, cwd=folder, env=os.environ | variables, capture_output=True, text=True)
+
+
+def test_pytest_ends_with_what_its_workers_missed(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, "go", "-p", "xdist", "-n", "1")
+    *_, missing, totals = done.stdout.splitlines()
+    assert (done.returncode, missing) == (0, "redis: no such program (2 tests skipped)")
+    assert totals.startswith("1 passed, 2 skipped")
+
+
+def test_a_missing_prerequisite_fails_its_tests_if_it_is_required(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, "go redis")
+    assert (done.returncode, done.stdout.count(f"{VARIABLE} names redis, but it is missing")) == (1, 2)
+
+
+def test_a_misspelt_prerequisite_is_refused(tmp_path: Path) -> None:
+    assert "reddis is unknown" in run_pytest(tmp_path, "reddis").stderr
+
+
+def test_each_workflow_with_servers_requires_them_and_each_prerequisite_is_required() -> None:
+    workflows = [yaml.safe_load(path.read_text()) for path in (ROOT / ".github/workflows").iterdir()]
+    steps = [step for workflow in workflows for job in workflow["jobs"].values() for step in job["steps"]]
+    required = [step["env"][VARIABLE].split() for step in steps if step.get("run", "").startswith(".ci/run")]
+    assert {name for names in required for name in names} == {*PREREQUISITES, *FETCHED}
+    assert all(f"\n    {name}) " in (ROOT / ".ci/run").read_text() for name in (*PREREQUISITES, *FETCHED))
+
+
+@pytest.mark.parametrize(
+    ("user", "apt_code", "required", "code", "call"),
+    [
+        (0, 0, "go", 0, "apt-get"),
+        (1000, 0, "go", 0, "sudo"),
+        (1000, 100, "go", 1, "sudo"),
+        (0, 100, "", 0, "apt-get"),
+    ],
+)
+def test_the_ci_script_uses_sudo_unless_it_is_root_and_fails_only_without_what_is_required(
+    tmp_path: Path, user: int, apt_code: int, required: str, code: int, call: str
+) -> None:
+    """The script gets a PATH on which nothing is installed, and on which apt-get only notes its calls."""
+    (tmp_path / ".ci").mkdir()
+    shutil.copy(ROOT / ".ci/run", tmp_path / ".ci")
+    for program in ("dirname", "env", "tail"):
+        (tmp_path / program).symlink_to(shutil.which(program))
+    for program, script in {
+        ".ci/fetch-zookeeper": "true",
+        "id": f"echo {user}",
+        "sudo": 'echo sudo >>calls; exec "$@"',
+        "apt-get": f"echo apt-get >>calls; exit {apt_code}",
+        "make": "echo made $1",
+    }.items():
+        (tmp_path / program).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / program).chmod(0o755)
+    variables = {"PATH": str(tmp_path), "HOME": str(tmp_path), VARIABLE: required}
+    done = subprocess.run([shutil.which("bash"), tmp_path / ".ci/run"], env=variables, capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (code, "" if code else "made test\n")
+    assert (tmp_path / "calls").read_text().split()[0] == call
