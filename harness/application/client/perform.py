@@ -21,10 +21,11 @@ from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Cond
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
 from fencepost.harness.application.client.jobs import Job, can_retry, is_patient, jobs_of, jobs_of_case
+from fencepost.harness.application.client.library_run import LibraryRun
 from fencepost.harness.application.client.past import PastWriter
 from fencepost.harness.application.client.protocol import Library, Translator
-from fencepost.harness.application.client.sightings import Sightings, sightings_of
-from fencepost.harness.application.client.table import Table, outcomes_of
+from fencepost.harness.application.client.sightings import Sightings
+from fencepost.harness.application.client.table import Table
 from fencepost.harness.application.client.transcript import Exchange, Transcript
 from fencepost.harness.application.client.variants import variant_of
 from fencepost.harness.application.client.waste import CpuWatch, Waste, storms_in
@@ -97,6 +98,9 @@ class ClientPlan(ApplicationPlan):
         """
         return violation.rule, violation.client_bug or "", *violation.details.symptom
 
+    def further_data(self, result: ApplicationResult) -> dict[str, Any]:
+        return result.library_run.to_data() if isinstance(result, ClientResult) else {}
+
     def parts(self, run: RunCase, rule: str) -> dict[str, list[int]]:
         """For shrinking: return the instances of the client that this rule is about, if the run has others too."""
         role = next((guarantee.role for known, guarantee in GUARANTEES.items() if known.name == rule), None)
@@ -126,16 +130,15 @@ class ClientResult(ApplicationResult):
     """
 
     exchanges: Sequence[Exchange] = ()
-    #: What the run has shown of the library, as the journal stores it.
-    extra: dict[str, Any] = field(default_factory=dict)
+    library_run: LibraryRun = field(kw_only=True)
 
     @property
     def sightings(self) -> Sightings:
-        return Sightings([(f"seed {self.run.spec.seed}", self.extra)])
+        return Sightings([(f"seed {self.run.spec.seed}", self.library_run)])
 
     def add_rows(self, screen: Screen) -> None:
         ApplicationResult.add_rows(self, screen)
-        Table([self.extra]).add_rows(screen)
+        Table([self.library_run]).add_rows(screen)
         self.sightings.add_rows(screen, self.verdict == "invalid")
 
 
@@ -249,18 +252,18 @@ def _explained(
     checked: ApplicationResult, transcript: Transcript, waste: Sequence[Waste], uncalled: list[str]
 ) -> ClientResult:
     """Return the result with the requests behind each violation, and with the table of the library's guarantees."""
-    result = ClientResult(*(getattr(checked, attribute.name) for attribute in fields(checked)))
+    shown = LibraryRun.of(checked, waste, uncalled)
+    result = ClientResult(*(getattr(checked, attribute.name) for attribute in fields(checked)), library_run=shown)
     result.exchanges = transcript.exchanges
     violations = [violation for violation in result.report.violations if violation.checker == ClientLibrary.name]
     if violations:
         evidence = ViolationSteps(result.run.header, result.events, transcript.exchanges)
         for violation in violations:
             evidence.explain(violation)
-    result.extra = outcomes_of(result.run) | sightings_of(result, waste) | {"uncalled": uncalled}
-    result.report.further_json = {"extra": result.extra} | Table([result.extra]).to_data() | result.sightings.to_data()
+    result.report.further_json = {"extra": shown.to_data()} | Table([shown]).to_data() | result.sightings.to_data()
     # What a library logs under faults says little, unless the driver has failed.
     failures = [gap.message for gap in result.run.gaps if gap.kind == GapKind.COMMAND_FAILED]
-    has_aborted = any(rule.name in result.extra["violated"] for rule in SURVIVES.values())
+    has_aborted = any(rule.name in shown.violated for rule in SURVIVES.values())
     facts = result.report.application_facts
     result.report.application = (
         replace(facts, failures=failures) if failures or has_aborted else replace(facts, output=())

@@ -4,55 +4,31 @@ That is a fatal error, a request storm (one request repeated without a pause), a
 of Kafka has caused.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-from fencepost.checkers.kafka.client_library.facts import ClientFacts
-from fencepost.checkers.kafka.client_library.giving_up import error_kind
-from fencepost.checkers.policy.causes import DELAYED_END
+from fencepost.harness.application.client.library_run import LibraryRun
 from fencepost.harness.application.client.waste import Waste
-from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.histories.text.plurals import count
-from fencepost.histories.vocabulary import DriverError
-
-
-def sightings_of(result: ApplicationResult, waste: Sequence[Waste]) -> dict[str, Any]:
-    """Return the fatal errors, request storms, busy loops and tolerated flaws of one run, as JSON data."""
-    roles = ClientFacts.of(result.run.header).roles
-    fatal = {
-        (roles[event.instance], error_kind(event.message)): {"role": roles[event.instance], "message": event.message}
-        for event in result.events
-        if isinstance(event, DriverError) and event.is_fatal
-    }
-    worst = {
-        (episode.role, episode.request): episode
-        for episode in sorted(waste, key=lambda episode: episode.rate * episode.duration_us)
-    }
-    return {
-        "fatal_errors": list(fatal.values()),
-        "waste": [episode._asdict() for episode in worst.values()],
-        "has_flaw": any(loss.reason == DELAYED_END.name for loss in result.report.losses_by_design),
-    }
 
 
 class Sightings:
     """Adds up a library's fatal errors, request storms and busy loops over its runs.
 
-    runs: the name of each, with what `sightings_of` has returned for it.
+    runs: each with its name.
     """
 
-    def __init__(self, runs: Iterable[tuple[str, Mapping[str, Any]]]) -> None:
+    def __init__(self, runs: Iterable[tuple[str, LibraryRun]]) -> None:
         #: (role, kind of error) -> its first message, and the runs that had it
         self._fatal: dict[tuple[str, str], tuple[str, list[str]]] = {}
         self._flawed: list[str] = []
         episodes: list[tuple[Waste, str]] = []
         for name, run in runs:
-            for error in run.get("fatal_errors", ()):
-                kind = error["role"], error_kind(error["message"])
-                self._fatal.setdefault(kind, (error["message"], []))[1].append(name)
-            episodes += [(Waste(**waste_data), name) for waste_data in run.get("waste", ())]
-            if run.get("has_flaw"):
+            for error in run.fatal_errors:
+                self._fatal.setdefault(error.kind, (error.message, []))[1].append(name)
+            episodes += [(episode, name) for episode in run.waste]
+            if run.has_flaw:
                 self._flawed.append(name)
         #: (role, request) -> the worst, and the runs that had one, beginning with that
         self._waste: dict[tuple[str, str | None], tuple[Waste, list[str]]] = {}

@@ -4,15 +4,13 @@ A guarantee is violated if any run broke it, and has held if a run compared some
 run could test it, for example because the library has no transactions. Otherwise it was not checked.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.client_library.checker import ClientLibrary
-from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
-from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.application.client.library_run import LibraryRun
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.histories.text.plurals import count
 
@@ -20,25 +18,6 @@ HELD, VIOLATED, NOT_CHECKED, NOT_APPLICABLE = "held", "violated", "not-checked",
 _STYLES = {HELD: "green", VIOLATED: "bold red", NOT_CHECKED: "yellow", NOT_APPLICABLE: "dim"}
 #: More guarantees of a role that were not checked are only counted.
 _MOST_NAMED = 1
-
-
-def outcomes_of(run: RunResult) -> dict[str, Any]:
-    """Return which guarantees of the library one run has checked or seen violated, as JSON data.
-
-    compared: by rule, the number of reports that could have broken it.
-    """
-    facts, checker_result = (
-        ClientFacts.of(run.header),
-        next(result for result in run.results if result.checker == ClientLibrary.name),
-    )
-    return {
-        "library": {"name": facts.library, "version": facts.version, "unsupported": list(facts.unsupported)},
-        "roles": list(facts.roles),
-        "documented": facts.documented_error,
-        "violated": list(checker_result.counts),
-        "compared": checker_result.compared,
-        "not_applicable": {rule.name: why for rule in GUARANTEES if (why := facts.why_not_applicable(rule))},
-    }
 
 
 class GuaranteeRow(NamedTuple):
@@ -69,23 +48,19 @@ class GuaranteeRow(NamedTuple):
 
 
 class Table:
-    """The guarantees of a client library, added up over its runs.
+    """The guarantees of a client library, added up over its runs."""
 
-    runs: what `outcomes_of` has returned for each. Others, such as that of a worker that died, are left out.
-    """
-
-    def __init__(self, runs: Iterable[Mapping[str, Any]]) -> None:
-        known = [run for run in runs if "library" in run]
-        self._library = known[0]["library"] if known else None
-        self._documented = list(dict.fromkeys(run["documented"] for run in known if run.get("documented")))
-        uncalled = [set(run["uncalled"]) for run in known if "uncalled" in run]
+    def __init__(self, runs: Sequence[LibraryRun]) -> None:
+        self._library = runs[0].library if runs else None
+        self._documented = list(dict.fromkeys(run.documented for run in runs if run.documented))
+        uncalled = [set(run.uncalled) for run in runs if run.uncalled is not None]
         self._uncalled = sorted(set.intersection(*uncalled)) if uncalled else []
-        self.rows = [_row(rule, known) for rule in GUARANTEES]
+        self.rows = [_row(rule, runs) for rule in GUARANTEES]
 
     def to_data(self) -> dict[str, Any]:
         """Return the library and its guarantees as fields of `--json`."""
         return {
-            "library": self._library,
+            "library": self._library and self._library._asdict(),
             "guarantees": [row._asdict() for row in self.rows],
             "uncalled_methods": self._uncalled,
         }
@@ -96,7 +71,7 @@ class Table:
         With --verbose, print each guarantee.
         """
         if self._library is not None:
-            screen.listed("library", [f"{self._library['name']} {self._library['version']}"])
+            screen.listed("library", [f"{self._library.name} {self._library.version}"])
         title_width = max(len(row.guarantee) for row in self.rows)
         rule_width = max(len(row.rule) for row in self.rows)
         for role, group in groupby(self.rows, lambda row: row.role):
@@ -115,9 +90,9 @@ class Table:
             screen.listed("note", [f"not applicable: {'; '.join(reasons)}"])
 
 
-def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:
-    violating = [run for run in runs if rule.name in run["violated"]]
-    holding = [run for run in runs if rule.name in run["compared"] and rule.name not in run["violated"]]
+def _row(rule: Rule, runs: Sequence[LibraryRun]) -> GuaranteeRow:
+    violating = [run for run in runs if rule.name in run.violated]
+    holding = [run for run in runs if rule.name in run.compared and rule.name not in run.violated]
     reason = _why_not_applicable(rule, runs)
     if violating:
         result = VIOLATED
@@ -132,20 +107,20 @@ def _row(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> GuaranteeRow:
         result=result,
         held=len(holding),
         violated=len(violating),
-        compared=sum(run["compared"].get(rule.name, 0) for run in runs),
+        compared=sum(run.compared.get(rule.name, 0) for run in runs),
         reason=reason,
     )
 
 
-def _why_not_applicable(rule: Rule, runs: Sequence[Mapping[str, Any]]) -> str | None:
+def _why_not_applicable(rule: Rule, runs: Sequence[LibraryRun]) -> str | None:
     """Return why a guarantee applies in no run, or None if it applies in some.
 
     If possible, the reason comes from a run that had the kind of client that the guarantee is about.
     """
-    if not runs or not all(run["not_applicable"].get(rule.name) for run in runs):
+    if not runs or not all(run.not_applicable.get(rule.name) for run in runs):
         return None
-    with_role = (run for run in runs if GUARANTEES[rule].role in run.get("roles", ()))
-    return str(next(with_role, runs[0])["not_applicable"][rule.name])
+    with_role = (run for run in runs if GUARANTEES[rule].role in run.roles)
+    return next(with_role, runs[0]).not_applicable[rule.name]
 
 
 def _role_words(rows: Sequence[GuaranteeRow]) -> str:

@@ -8,7 +8,7 @@ takes. A schedule is a given list of faults, or a scenario: a named fault such a
 import hashlib
 import json
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
@@ -22,6 +22,7 @@ from fencepost.harness.application.running.exec_result import CaseResult, ExecRe
 from fencepost.harness.application.running.fingerprint import Fingerprint
 from fencepost.harness.application.running.generated_faults import application_kinds, generate_faults, with_grace
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
+from fencepost.harness.application.running.run_summary import RunSummary
 from fencepost.harness.application.running.series import (
     NOT_TRIGGERED,
     Reference,
@@ -29,8 +30,6 @@ from fencepost.harness.application.running.series import (
     run_aimed,
     why_not_applicable,
 )
-from fencepost.harness.results.runs.application_facts import ApplicationFacts
-from fencepost.harness.results.runs.report_json import application_from_data, application_to_data
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
@@ -191,8 +190,8 @@ def run_in_worker(
         # It broke no rule, and one hiccup of the machine should not cost a long campaign its verdict.
         if was_late := result.verdict == "unknown" and was_only_late(result.run.gaps):
             aimed, result = run_aimed(plan, run, NO_PROGRESS)
-        outcome = outcome_of(aimed, result)
-        outcome.extra |= {"repeated_for_load": was_late}
+        outcome = outcome_of(aimed, result, was_late)
+        outcome.extra |= plan.further_data(result)
         if may_miss and has_only_missed(run.name, result):
             outcome.gaps = [NOT_TRIGGERED]
         if store_policy.stores(outcome) and not store_policy.is_remote:
@@ -231,21 +230,12 @@ def applicable(
     return kept, notes
 
 
-def outcome_of(run: RunCase, result: ApplicationResult) -> SeedOutcome:
-    """Return what a worker reports of a run."""
+def outcome_of(run: RunCase, result: ApplicationResult, was_late: bool = False) -> SeedOutcome:
+    """Return what a worker reports of a run.
+
+    was_late: as in `RunSummary`.
+    """
     report, about = result.report, result.report.application_facts
-    kept = (
-        "checked",
-        "not_checked",
-        "faults",
-        "refusals",
-        "skip_waits",
-        "real_kafka",
-        "kafka_version",
-        "missing_fixes",
-        *("acknowledged", "fetched", "commits", "transactions_committed", "transactions_aborted", "outcomes"),
-    )
-    extra = {name: value for name, value in application_to_data(about).items() if name in kept}
     keeps_records = result.record.deployment.keeps_records  # the journal is in the store too
     return SeedOutcome(
         run.seed,
@@ -262,10 +252,5 @@ def outcome_of(run: RunCase, result: ApplicationResult) -> SeedOutcome:
         details=details(report) if keeps_records else [],
         run_directory=report.run_directory,
         unstored=report.unstored,
-        extra={"schedule": run.name, **extra, **report.further_json.get("extra", {})},
+        extra=RunSummary(run.name, about, was_late).to_data(),
     )
-
-
-def facts_of(outcomes: Iterable[SeedOutcome]) -> list[ApplicationFacts]:
-    """Return the facts that `outcome_of` has kept of each run. A case whose worker was lost has none."""
-    return [application_from_data(outcome.extra) for outcome in outcomes if outcome.extra]

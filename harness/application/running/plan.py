@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from time import monotonic
-from typing import ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from fencepost.harness.application.cluster.feeder import least_us
 from fencepost.harness.application.cluster.live_cluster import DeployedCluster, LiveCluster
@@ -262,6 +262,10 @@ class ApplicationPlan:
         Each is a fault of the kind `fail`, which makes a broker answer with an error.
         """
         return []
+
+    def further_data(self, result: ApplicationResult) -> dict[str, Any]:
+        """Return what a campaign keeps of a run beside its `RunSummary`, as JSON data. By default, nothing."""
+        return {}
 
     def store(self, result: ApplicationResult, name: str) -> None:
         """Store a run under the name of its schedule."""

@@ -7,10 +7,9 @@ A program that dies of one error may mishandle the next of its class. So a case 
 """
 
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.rules import harm_rank
@@ -20,9 +19,10 @@ from fencepost.harness.application.running.campaign import outcome_of
 from fencepost.harness.application.running.exec_result import CaseResult, State
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.application.sweep.cases import Area, SweepCase
+from fencepost.harness.application.sweep.observed import Observed
 from fencepost.harness.application.sweep.reach import why_not_reached
-from fencepost.harness.application.sweep.requests import Request, request_from_json, requests_in
-from fencepost.harness.application.sweep.steps import ServiceStep, steps_in
+from fencepost.harness.application.sweep.requests import Request, requests_in
+from fencepost.harness.application.sweep.steps import steps_in
 from fencepost.harness.runtime.pool import ending_cleanly, report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.cases import StorePolicy
@@ -38,34 +38,25 @@ class Cell(CaseResult):
         self.case = case
 
     @property
-    def _extra(self) -> Mapping[str, Any]:
-        return {} if self.outcome is None else self.outcome.extra
+    def observed(self) -> Observed:
+        """What the service did in this case's runs."""
+        return Observed.of(self.outcome)
 
     @property
     def what(self) -> str:
         """A description of the fault in the run that has decided this case."""
-        return str(self._extra.get("fault", self.case.what))
+        return self.observed.fault or self.case.what
 
     @property
     def has_only_exited(self) -> bool:
         """Whether the case has passed only because the process exited, so that no error handling was tested."""
-        return self.state is State.PASSED and bool(self._extra.get("exited"))
+        return self.state is State.PASSED and self.observed.exited
 
     @property
     def provoked(self) -> Iterator[tuple[SweepCase, Request]]:
         """The requests that the service sent after this case's faults, each with the case whose error led to it."""
-        for case, requests in zip((self.case, *self.case.other_errors), self._extra.get("provoked", ()), strict=False):
-            yield from ((case, request_from_json(request)) for request in requests)
-
-    @property
-    def keepers(self) -> tuple[str, ...]:
-        """The topics, tables and files in which the service has put this case's malformed record."""
-        return tuple(self._extra.get("keepers", ()))
-
-    @property
-    def steps(self) -> list[ServiceStep]:
-        """The writes, commits and dependency calls that the service made in this case's runs."""
-        return list(map(ServiceStep._make, self._extra.get("steps", ())))
+        for case, requests in zip((self.case, *self.case.other_errors), self.observed.provoked, strict=False):
+            yield from ((case, request) for request in requests)
 
 
 def run_case(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) -> SeedOutcome:
@@ -82,11 +73,12 @@ def run_case(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) 
     if outcomes[1:] and cell.state is State.NOT_REACHED and not case.needs_each_error:
         outcomes.pop()
     worst = min(outcomes, key=lambda outcome: list(State).index(Cell(case, outcome).state))
-    worst.extra |= {
-        "exited": all(outcome.extra["exited"] for outcome in outcomes),
-        "provoked": [outcome.extra.pop("requests") for outcome in outcomes],
-        "steps": list(dict.fromkeys(step for outcome in outcomes for step in outcome.extra["steps"])),
-    }
+    runs = list(map(Observed.of, outcomes))
+    Observed.of(worst)._replace(
+        exited=all(run.exited for run in runs),
+        provoked=[requests for run in runs for requests in run.provoked],
+        steps=list(dict.fromkeys(step for run in runs for step in run.steps)),
+    ).add_to(worst)
     worst.wall_seconds = time.monotonic() - began_s
     worst.cpu_seconds = time.process_time() - cpu_s
     return worst
@@ -104,8 +96,7 @@ def _run_with_one_error(plan: ApplicationPlan, case: SweepCase, store_policy: St
             result = result.with_gap(missed)
         if store_policy.keeps_all or result.verdict != "valid":
             plan.store(result, f"sweep-{case.cell}")
-    outcome = _outcome_of(case, run, result)
-    outcome.extra["repeated_for_load"] = was_late
+    outcome = _outcome_of(case, run, result, was_late)
     outcome.gaps = [missed] if missed else sorted(outcome.gaps, key=lambda gap: gap.kind != GapKind.ACCEPTED)
     if not result.record.services.is_cut_off:
         return outcome
@@ -132,22 +123,18 @@ def _run_for_note(plan: ApplicationPlan, case: SweepCase, store_policy: StorePol
     return replace(outcome, verdict="unknown", violations=[], claims=[], gaps=gaps)
 
 
-def _outcome_of(case: SweepCase, run: RunCase, result: ApplicationResult) -> SeedOutcome:
+def _outcome_of(case: SweepCase, run: RunCase, result: ApplicationResult, was_late: bool = False) -> SeedOutcome:
     # The first violation gives the cause, and the story.
     result.report.violations.sort(key=lambda violation: (bool(violation.client_bug), harm_rank(violation.rule)))
-    outcome = outcome_of(run, result)
-    run_record = result.record
-    outcome.extra |= {
-        # The sweep's second round fails the requests that this fault has provoked.
-        "requests": [request for request in requests_in(result) if request.times and request.is_before_work],
-        "restarts": result.record.processes.restarts,
-        "fault": case.what,
-        "exited": case.area is not Area.RESTART and any(record.exits for record in result.record.processes.supervisors),
-        "steps": steps_in(result),
-        "keepers": run_record.observed.keepers(run_record.plan.effects)
-        if run_record.observed and run_record.plan.effects
-        else [],
-    }
+    outcome, record = outcome_of(run, result, was_late), result.record
+    Observed(
+        fault=case.what,
+        restarts=record.processes.restarts,
+        exited=case.area is not Area.RESTART and any(supervisor.exits for supervisor in record.processes.supervisors),
+        provoked=[[request for request in requests_in(result) if request.times and request.is_before_work]],
+        steps=steps_in(result),
+        keepers=record.observed.keepers(record.plan.effects) if record.observed and record.plan.effects else [],
+    ).add_to(outcome)
     return outcome
 
 

@@ -99,10 +99,9 @@ class Grid(ExecResult[Cell]):
         failed, causes = self.having(State.FAILED), dict[CommonCause, list[Cell]]()
         direct = set(map(cause_of, failed))
         for cell in failed:
-            assert cell.outcome is not None
             cause = cause_of(cell)
             # An error that ends the process, or a fault of the brokers, often only leads to a mistake that is known.
-            if cell.outcome.extra["restarts"] and cause.area not in (Area.BAD_RECORD, Area.INPUT):
+            if cell.observed.restarts and cause.area not in (Area.BAD_RECORD, Area.INPUT):
                 areas = [Area.RESTART]
             else:
                 areas = [Area.WRITE, Area.COMMIT, Area.READ] if cause.area is Area.BROKERS else []

@@ -141,7 +141,7 @@ class SweepPlanner:
     def untried(self, cells: Sequence[Cell]) -> list[ServiceStep]:
         """Return the writes, commits and calls that any run has shown, and that no case has failed."""
         tried = [cell.case for cell in cells if cell.state in (State.PASSED, State.FAILED)]
-        return untried_steps(self._usual_steps, (step for cell in cells for step in cell.steps), tried)
+        return untried_steps(self._usual_steps, (step for cell in cells for step in cell.observed.steps), tried)
 
     def doubts(self) -> list[str]:
         """Return reasons against VALID whose harm no run is long enough to show, such as a queue that only grows."""
@@ -187,7 +187,7 @@ class SweepPlanner:
                     known.add(request.key)
                     is_dead_letter = request.title == "Produce" and self._takes_dead_letters(request.subject)
                     yield from request_cases.under(
-                        self._targets[request.service], request, case, is_dead_letter, cause.keepers
+                        self._targets[request.service], request, case, is_dead_letter, cause.observed.keepers
                     )
 
     def _takes_dead_letters(self, topic: str) -> bool:

@@ -147,8 +147,7 @@ def test_an_exit_leads_to_the_next_error(
     planned: Planned, monkeypatch: pytest.MonkeyPatch, column: str, runs: str, mark: str
 ) -> None:
     outcomes = [
-        SeedOutcome(1, "invalid" if run == "X" else "valid", extra={"exited": run == "e", "requests": [], "steps": []})
-        for run in runs
+        SeedOutcome(1, "invalid" if run == "X" else "valid", extra={"exited": run == "e", "steps": []}) for run in runs
     ]
     monkeypatch.setattr(f"{run_case.__module__}._run_with_one_error", lambda *_: outcomes.pop(0))
     assert (mark_of([planned.run(planned.cases[f"Produce:numbered/{column}"])]), outcomes) == (mark, [])
@@ -246,7 +245,7 @@ def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> N
 )
 def test_a_service_may_exit_and_may_drop_what_is_no_input(planned: Planned, name: str) -> None:
     cell = planned.run(planned.cases[name])
-    assert (cell.state, cell.outcome.extra["restarts"]) == (State.PASSED, 1 if "final" in name else 0)
+    assert (cell.state, cell.observed.restarts) == (State.PASSED, 1 if "final" in name else 0)
     assert cell.has_only_exited == ("final" in name)
 
 

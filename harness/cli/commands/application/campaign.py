@@ -14,9 +14,10 @@ from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults, applicable, facts_of
+from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults, applicable
 from fencepost.harness.application.running.generated_faults import application_kinds
 from fencepost.harness.application.running.plan import ApplicationPlan
+from fencepost.harness.application.running.run_summary import facts_of, summaries_of
 from fencepost.harness.application.running.series import Watched
 from fencepost.harness.cli.commands.application.flow import CaseKind
 from fencepost.harness.cli.commands.application.jobs import wanted_jobs
@@ -115,7 +116,7 @@ def _writers(result: SeedResults, reference: ApplicationResult, notes: Sequence[
         return [*(_retest(done, outcome) for outcome in done.found()), *retest_of_each_rule()]
 
     def store_page() -> None:
-        runs = facts_of(done.outcomes.values())
+        runs = list(facts_of(done.outcomes.values()))
         checked = summary.totals_words(facts_of(done.all_outcomes(with_claims=False)))
         setup, unchecked = [f"fencepost {done.config.name} checked {checked}"], [*summary.never_checked(runs), *notes]
         campaign_page.store_page(done, _smallest(done, result.reduced), list(refusals.values()), setup, unchecked)
@@ -150,8 +151,8 @@ def _refusals(campaign: Campaign, reference: ApplicationResult) -> dict[str, str
 def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResult) -> None:
     """Add what the runs have checked, what none has, and their faults."""
     config = campaign.config
-    summary.add_not_checked(screen, facts_of(campaign.outcomes.values()))
-    add_outcomes(screen, (facts_of(campaign.all_outcomes())))
+    summary.add_not_checked(screen, list(facts_of(campaign.outcomes.values())))
+    add_outcomes(screen, facts_of(campaign.all_outcomes()))
     screen.listed("checked", [summary.totals_words(facts_of(campaign.all_outcomes()))])
     without_faults = "; ".join(reference.report.application_facts.checked) or "nothing"
     screen.listed("checked", [f"for example, in the run without faults: {without_faults}"], Shown.VERBOSE)
@@ -160,8 +161,8 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs])
     summary.add_release(screen, [reference.report.application_facts])
-    add_durations(screen, (facts_of(campaign.all_outcomes())))
-    if late := sum(bool(outcome.extra.get("repeated_for_load")) for outcome in campaign.all_outcomes()):
+    add_durations(screen, facts_of(campaign.all_outcomes()))
+    if late := sum(run.was_late for run in summaries_of(campaign.all_outcomes())):
         screen.listed("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])
     faults = ", ".join(f"{number} {kind}" for kind, number in Counter(campaign.coverage.faults).most_common())
     screen.listed("faults", [faults or "none were injected"])

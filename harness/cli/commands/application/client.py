@@ -234,11 +234,13 @@ def _fail(why: str, options: ClientOptions) -> int:
 
 def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
     from fencepost.harness.application.client import sweep
+    from fencepost.harness.application.client.library_run import LibraryRun
     from fencepost.harness.application.client.sightings import Sightings
     from fencepost.harness.application.client.table import Table
 
-    table, grid = Table(outcome.extra for outcome in campaign.all_outcomes()), sweep.grid_of(campaign)
-    sightings = Sightings((outcome.name, outcome.extra) for outcome in campaign.all_outcomes())
+    shown = ((outcome.name, LibraryRun.from_data(outcome.extra)) for outcome in campaign.all_outcomes())
+    runs = {name: run for name, run in shown if run is not None}
+    table, sightings, grid = Table(list(runs.values())), Sightings(runs.items()), sweep.grid_of(campaign)
     if screen is not None:
         sweep.add_sweep(screen, grid)
         table.add_rows(screen)

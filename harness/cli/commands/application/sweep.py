@@ -17,9 +17,9 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.campaign import facts_of
 from fencepost.harness.application.running.exec_result import State
 from fencepost.harness.application.running.plan import ApplicationPlan
+from fencepost.harness.application.running.run_summary import RunSummary, facts_of
 from fencepost.harness.application.running.series import Watched
 from fencepost.harness.application.sweep import words
 from fencepost.harness.application.sweep.cells import Cell
@@ -35,6 +35,7 @@ from fencepost.harness.cli.commands.campaign.command import run_cases
 from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
 from fencepost.harness.cli.options import refuse
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
@@ -100,14 +101,19 @@ def _store_page(done: Campaign, grid: Grid, path: Path) -> None:
         done.unwritten.append(str(error))
 
 
+def _facts(cell: Cell) -> ApplicationFacts:
+    run = RunSummary.of(cell.outcome)
+    return ApplicationFacts() if run is None else run.facts
+
+
 def _repeat_line(cell: Cell) -> str:
     """Return the user's command, for this case only."""
     flags = []
     # --quick removes dead members, hurries the input in real time, and skips waits unasked.
-    about = cell.outcome.extra if cell.outcome is not None else {}
-    if cell.case.run.removes_dead_members and (about.get("restarts") or not about.get("skip_waits")):
+    skips_waits = _facts(cell).skip_waits is not None
+    if cell.case.run.removes_dead_members and (cell.observed.restarts or not skips_waits):
         flags.append("--quick")
-    elif about.get("skip_waits"):
+    elif skips_waits:
         flags.append("--skip-waits")
     return narrowed_command(["--case", cell.case.name], _OF_WHOLE_SWEEP, flags)
 
@@ -128,7 +134,7 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, screen: Screen
     for position, (cause, cells) in enumerate(causes.items()):
         _add_cause(screen, cause, cells, position)
     _add_open_cases(screen, grid, conclusion)
-    about = facts_of(grid.outcomes)
+    about = list(facts_of(grid.outcomes))
     add_outcomes(screen, about)
     screen.listed("note", grid.notes())
     with screen.verbose_if(verdict != "valid"):
@@ -201,10 +207,10 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion) -> dict[str, Any]:
             "state": cell.state,
             "reason": cell.reason,
             "violations": cell.outcome.violations if cell.outcome else [],
-            "outcomes": cell.outcome.extra.get("outcomes", []) if cell.outcome else [],
+            "outcomes": [outcome._asdict() for outcome in _facts(cell).outcomes],
             "run_directory": cell.run_directory,
             "elapsed_s": round(cell.outcome.wall_seconds, 3) if cell.outcome else None,
-            "skip_waits": cell.outcome.extra.get("skip_waits") if cell.outcome else None,
+            "skip_waits": durations._asdict() if (durations := _facts(cell).skip_waits) else None,
         }
         for cell in grid.cases
     ]
