@@ -1,7 +1,7 @@
 """The record that defines a rule. `suite.registry` collects all of them."""
 
 from dataclasses import dataclass
-from enum import Enum, StrEnum
+from enum import Enum, IntEnum, StrEnum, auto
 from typing import Final
 
 from fencepost.histories.modes import HistoryMode
@@ -45,6 +45,25 @@ GUARANTEE: Final = RuleKind.GUARANTEE
 MECHANISM: Final = RuleKind.MECHANISM
 
 
+class Layer(IntEnum):
+    """A layer of the system under test. Each relies on those before it, so one failure often breaks several."""
+
+    #: What an operator has done to the cluster.
+    PROCEDURE = auto()
+    #: Raft, Zab, and what a node has promised to keep.
+    CONSENSUS = auto()
+    METADATA = auto()
+    REPLICATION = auto()
+    #: Groups, their offsets, and transactions.
+    COORDINATORS = auto()
+    #: What only clients see.
+    CLIENTS = auto()
+    #: The default for a user's rule. Every built-in rule names another layer.
+    USER_RULES = auto()
+    #: The user's application or client library.
+    PROGRAM = auto()
+
+
 @dataclass(frozen=True, slots=True, eq=False)  # each rule is a constant, and hashing its fields is slow
 class Rule:
     """A property that a correct cluster has.
@@ -56,6 +75,7 @@ class Rule:
     modes: the modes in which the rule is checked.
     assumes: what the rule rests on. Empty if each node can keep the rule with its own knowledge.
     kind: a rule is a guarantee unless it says otherwise, so that no harm is ranked low or waived by oversight.
+    layer: the part of the system that the rule is about. Of several broken rules, the lowest is shown first.
     """
 
     name: str
@@ -64,3 +84,4 @@ class Rule:
     modes: tuple[HistoryMode, ...] = KAFKA_MODES
     assumes: tuple[Assumption, ...] = INTACT_METADATA
     kind: RuleKind = GUARANTEE
+    layer: Layer = Layer.USER_RULES

@@ -18,7 +18,7 @@ class ProcessKind(Kind):
         if not injection.cluster.is_running(node):
             injection.skip(SkipReason.of("{node} is down already", node))
             return
-        why = self.skip_reason(injection)
+        why = self.skip_reason(injection) or self.attempt(injection)
         if why is not None:
             injection.skip(why)
             return
@@ -26,7 +26,10 @@ class ProcessKind(Kind):
         self.begin(injection)
 
     def skip_reason(self, injection: Injection) -> str | None:
-        """Return the reason why the fault must be skipped for this process, or None."""
+        """Return the reason why the fault must be skipped for this process, or None. It must change nothing."""
+
+    def attempt(self, injection: Injection) -> str | None:
+        """Apply a fault of which only the attempt shows whether it is possible. Return why it was not, or None."""
 
     def begin(self, injection: Injection) -> None:
         """Apply the fault. It has already been recorded."""

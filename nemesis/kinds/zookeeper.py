@@ -25,8 +25,8 @@ class ExpireSession(ProcessKind):
     def applies_to(self, cluster: Nodes, node: int) -> bool:
         return node not in cluster.zookeepers
 
-    def skip_reason(self, injection: Injection) -> str | None:
-        """End the node's session, or return why that failed. Only the attempt shows whether it has one."""
+    def attempt(self, injection: Injection) -> str | None:
+        """End the node's session, or return why that failed."""
         ended = injection.cluster.expire_session(injection.target)
         return None if ended else SkipReason.of("{node} has no session that somebody could end", injection.target)
 
@@ -47,8 +47,8 @@ class SlowController(ProcessKind):
         """Return whether the node runs a controller. In ZooKeeper mode every broker does."""
         return node in cluster.controllers or (bool(cluster.zookeepers) and node in cluster.brokers)
 
-    def skip_reason(self, injection: Injection) -> str | None:
-        """Slow the node's controller down, or return why that failed. Only the attempt shows whether it has one."""
+    def attempt(self, injection: Injection) -> str | None:
+        """Slow the node's controller down, or return why that failed."""
         slowed = injection.cluster.slow_controller(injection.target, injection.fault.delay_us or 0)
         return None if slowed else SkipReason.of("{node} has no controller with a queue", injection.target)
 

@@ -15,7 +15,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -25,7 +25,11 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 UNEXPLAINED_EXIT = Rule(
-    "NoUnexplainedExit", "A server exits only if a fault makes it.", "Jepsen", (*KAFKA_MODES, ENSEMBLE)
+    "NoUnexplainedExit",
+    "A server exits only if a fault makes it.",
+    "Jepsen",
+    (*KAFKA_MODES, ENSEMBLE),
+    layer=Layer.METADATA,
 )
 
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY

@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
@@ -25,6 +25,7 @@ FORWARD = Rule(
     "MetadataGoesForward",
     "Until it restarts, a broker never reports an older leader epoch of a partition than it reported before.",
     "KIP-320",
+    layer=Layer.METADATA,
 )
 
 

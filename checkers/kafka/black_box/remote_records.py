@@ -12,7 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, Rule
+from fencepost.checkers.core.rule import KRAFT, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
@@ -25,6 +25,7 @@ RETAINED = Rule(
     "The log start offset of a tiered partition rises only as far as retention.ms or retention.bytes allows.",
     "KIP-405",
     modes=(KRAFT,),
+    layer=Layer.CLIENTS,
 )
 #: More than a record needs besides its value, even with a batch of its own.
 _OVERHEAD_BYTES = 200

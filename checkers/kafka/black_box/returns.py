@@ -19,7 +19,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.black_box.exits import log_words
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.deadlines import timed_rule
@@ -30,7 +30,9 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
-RETURNS = timed_rule("ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.")
+RETURNS = timed_rule(
+    "ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.", layer=Layer.METADATA
+)
 
 #: A healthy broker on a busy machine can miss the polls of this long.
 _MISSED_POLLS_US = 5_000_000

@@ -3,7 +3,7 @@
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 
 
 class Role(StrEnum):
@@ -61,7 +61,7 @@ ROLE_NEEDS = {
 
 
 def _rule(name: str, statement: str, source: str = "manual") -> Rule:
-    return Rule(name, statement, source, assumes=())
+    return Rule(name, statement, source, assumes=(), layer=Layer.PROGRAM)
 
 
 LOST_SEND = _rule("NoLostSend", "A record whose send has succeeded is in the log.")

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
@@ -39,6 +39,7 @@ DENIAL = Rule(
     "Once every broker has applied a DENY ACL, no request that it forbids succeeds.",
     "KIP-801",
     modes=WITH_QUORUM,
+    layer=Layer.CLIENTS,
 )
 
 

@@ -19,7 +19,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
@@ -31,7 +31,11 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 CONSISTENT = Rule(
-    "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS
+    "ConsistentRead",
+    "A record that a consumer has read stays at its offset.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
 )
 
 

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, ZK, Rule
+from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
 from fencepost.checkers.kafka.deadlines import has_known_timing
@@ -30,7 +30,9 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
-CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
+CONSULTED = Rule(
+    "AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11", layer=Layer.CLIENTS
+)
 
 #: The time in which an ACL reaches every broker, if there is no fault.
 _SPREAD_US = 300_000

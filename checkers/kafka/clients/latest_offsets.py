@@ -17,7 +17,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, RESUMED_EPOCH
 from fencepost.checkers.state.shared import SharedState
@@ -31,6 +31,7 @@ RULE = Rule(
     "ListOffsets covers all committed records, and no others.",
     "KIP-207",
     assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
 )
 
 

@@ -33,7 +33,7 @@ from typing import Any
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
 from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingChecker
 from fencepost.checkers.linearizability.models import ConsumerOffset
@@ -53,12 +53,14 @@ OFFSETS = Rule(
     "Within one coordinator epoch, the commits and fetches of an offset behave as one linearizable register.",
     "manual",
     assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
 )
 GENERATIONS = Rule(
     "CommitGenerationLinearizable",
     "An offset commit succeeds only if its generation was current at some moment between request and response.",
     "manual",
     assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
 )
 
 

@@ -11,7 +11,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -23,6 +23,7 @@ REFUSED = Rule(
     "InvalidRequestRefused",
     "A request with an illegal topic name, partition count, replica list or `min.insync.replicas` is refused.",
     "manual",
+    layer=Layer.CLIENTS,
 )
 
 

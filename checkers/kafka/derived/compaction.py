@@ -16,7 +16,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions, Transaction
 from fencepost.checkers.state.replica_logs import ReplicaLog
@@ -32,12 +32,14 @@ COMPACTION = Rule(
     "Compaction keeps the last committed value of each key, and the markers of kept records.",
     "manual",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 REPLACED = Rule(
     "CompactionRemovesReplaced",
     "The compacted part of a log has at most one record of each key.",
     "manual",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -27,7 +27,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.replays import TOMBSTONE, Epochs, LastRecords, Offsets, Producers, ResumedReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
@@ -47,6 +47,7 @@ LOG_STATE = Rule(
     "KIP-101, KIP-98",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 GROUP_STATE = Rule(
     "GroupStateMatchesLog",
@@ -54,6 +55,7 @@ GROUP_STATE = Rule(
     "manual",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 TRANSACTION_STATE = Rule(
     "TxnStateMatchesLog",
@@ -61,6 +63,7 @@ TRANSACTION_STATE = Rule(
     "KIP-98",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 
 #: The rule for each kind of a coordinator's report.

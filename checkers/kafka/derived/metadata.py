@@ -21,7 +21,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay, replay_branch
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
@@ -34,6 +34,7 @@ METADATA = Rule(
     "MetadataMatchesRecords",
     "Images, metadata caches, ACLs and controller contexts equal a replay of the committed records or znodes.",
     "KIP-631",
+    layer=Layer.METADATA,
 )
 
 

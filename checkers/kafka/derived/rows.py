@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -77,6 +77,7 @@ INDEX = Rule(
     "Raft's epoch index and voters, ZooKeeper's ephemerals and sessions, and other indexes equal their source.",
     "KIP-595, Zab",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

@@ -22,7 +22,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
 from fencepost.checkers.state.partition_ledger import RemoteCopy
@@ -39,6 +39,7 @@ LSO = Rule(
     "KIP-98",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

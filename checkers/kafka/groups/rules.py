@@ -1,13 +1,13 @@
 """The rules of this package. The first four names are those of the TLA+ specification of KIP-848."""
 
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, Assumption, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, Assumption, Layer, Rule
 
 _SOURCE = "KIP-848"
 
 
 def _of_coordinators(name: str, statement: str) -> Rule:
     """Return a mechanism that a coordinator of the consumer protocol keeps on its own, whatever else fails."""
-    return Rule(name, statement, _SOURCE, modes=(KRAFT,), assumes=(), kind=MECHANISM)
+    return Rule(name, statement, _SOURCE, modes=(KRAFT,), assumes=(), kind=MECHANISM, layer=Layer.COORDINATORS)
 
 
 LEGAL_TARGET = _of_coordinators(
@@ -24,6 +24,7 @@ DOUBLE_OWNER = Rule(
     "No two consumers that are both still members own a partition.",
     _SOURCE,
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 ONE_OWNER = _of_coordinators("OneOwnerPerEpoch", "A partition's successive owners hold it in rising epochs.")
 MONOTONE = _of_coordinators(
@@ -32,40 +33,56 @@ MONOTONE = _of_coordinators(
 REPLAY = _of_coordinators(
     "ReplayEqualsMemory", "A coordinator's consumer groups equal a replay of its log, which never fails."
 )
-SPURIOUS = Rule("NoSpuriousMemberFencing", "A member that follows the protocol is not refused or removed.", _SOURCE)
+SPURIOUS = Rule(
+    "NoSpuriousMemberFencing",
+    "A member that follows the protocol is not refused or removed.",
+    _SOURCE,
+    layer=Layer.COORDINATORS,
+)
 FOLLOWS = Rule(
     "GroupFollowsRequests",
     "A group's members, subscriptions, assignments and timeouts are those that its members' requests ask for.",
     "KIP-345, KIP-848",
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 TRUE_RESPONSE = Rule(
     "GroupResponseIsTrue",
     "A coordinator accepts only requests of current members, and answers with the group's generation and assignment.",
     "KIP-345, KIP-848",
+    layer=Layer.COORDINATORS,
 )
-LEAVES = Rule("LeaveTakesEffect", "A closing consumer leaves, and an acknowledged leave removes it.", "manual")
+LEAVES = Rule(
+    "LeaveTakesEffect",
+    "A closing consumer leaves, and an acknowledged leave removes it.",
+    "manual",
+    layer=Layer.COORDINATORS,
+)
 CONVERGES = Rule(
     "GroupEventuallyConverges",
     "After the faults, one consumer owns each subscribed partition.",
     _SOURCE,
     assumes=(*INTACT_RECORDS, Assumption.TIME),
+    layer=Layer.COORDINATORS,
 )
 AFTER_REVOCATION = Rule(
     "NoRecordAfterRevocation",
     "A poll returns records only of partitions that the consumer owns.",
     "KIP-429",
     assumes=(),
+    layer=Layer.COORDINATORS,
 )
 NOT_AHEAD = Rule(
     "AutoCommitNotAhead",
     "No committed offset passes a record that no poll has returned.",
     "KAFKA-2942",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 HAND_OVER = Rule(
     "CleanHandOver",
     "If the commit for a revocation succeeds, the next owner repeats and skips nothing.",
     "KAFKA-14196",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )

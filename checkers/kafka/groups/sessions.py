@@ -17,6 +17,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS
@@ -32,7 +33,11 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, TimingName
 from fencepost.histories.text.durations import seconds
 
-SILENT = timed_rule("SilentMemberRemoved", "A healthy coordinator removes a member that is silent for a whole session.")
+SILENT = timed_rule(
+    "SilentMemberRemoved",
+    "A healthy coordinator removes a member that is silent for a whole session.",
+    layer=Layer.COORDINATORS,
+)
 
 #: The time for messages and disks; and for a busy coordinator to learn of a new leader epoch.
 _MARGIN_US = 300_000

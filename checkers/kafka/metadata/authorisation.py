@@ -17,7 +17,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
@@ -30,6 +30,7 @@ ACL_ENFORCED = Rule(
     "AclEnforced",
     "A broker allows or denies each request according to the ACLs that it has applied.",
     "KIP-11, KIP-801",
+    layer=Layer.METADATA,
 )
 
 

@@ -21,7 +21,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -35,6 +35,7 @@ CAUGHT_UP = Rule(
     "KIP-631",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 ONE_CHANGE = Rule(
     "ShutdownAwaitsOneChange",
@@ -42,6 +43,7 @@ ONE_CHANGE = Rule(
     "KAFKA-14292",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 LEADS_NOTHING = Rule(
     "ShutdownLeadsNothing",
@@ -49,6 +51,7 @@ LEADS_NOTHING = Rule(
     "KIP-631",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 NOT_SPURIOUS = Rule(
     "NoSpuriousFencing",
@@ -56,6 +59,7 @@ NOT_SPURIOUS = Rule(
     "KAFKA-15019",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

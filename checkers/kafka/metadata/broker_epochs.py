@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -25,6 +25,7 @@ EPOCH_UNIQUE = Rule(
     "A broker epoch belongs to one incarnation of one broker, and the next incarnation gets a higher one.",
     "KIP-380",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 EPOCH_ON_RESTART = Rule(
     "BrokerEpochOnlyOnRestart",
@@ -32,6 +33,7 @@ EPOCH_ON_RESTART = Rule(
     "KAFKA-16952",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

@@ -18,7 +18,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -27,7 +27,9 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
-CONTROLLED = Rule("ShutdownIsControlled", "Brokers obey `controlled.shutdown.enable`.", "manual", kind=MECHANISM)
+CONTROLLED = Rule(
+    "ShutdownIsControlled", "Brokers obey `controlled.shutdown.enable`.", "manual", kind=MECHANISM, layer=Layer.METADATA
+)
 
 
 class BrokerProcess(BaseChecker):

@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -27,9 +27,14 @@ DETERMINISM = Rule(
     "All nodes that have applied the metadata up to the same offset have the same state.",
     "KIP-631",
     modes=WITH_QUORUM,
+    layer=Layer.METADATA,
 )
 LOG_MATCHING = Rule(
-    "MetadataLogMatching", "A node applies only committed metadata, once and in order.", "KIP-631", modes=WITH_QUORUM
+    "MetadataLogMatching",
+    "A node applies only committed metadata, once and in order.",
+    "KIP-631",
+    modes=WITH_QUORUM,
+    layer=Layer.METADATA,
 )
 
 

@@ -21,7 +21,7 @@ from typing import TypeVar
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -32,6 +32,7 @@ EPOCH_FENCING = Rule(
     "A node refuses a request with a stale epoch, generation or static member id, and never returns to an older epoch.",
     "KIP-320, KIP-345, KIP-380, KIP-903",
     assumes=(),
+    layer=Layer.METADATA,
 )
 #: A message lists at most this many of the changes that a request made.
 MAX_CHANGES_SHOWN = 3

@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_METADATA, MECHANISM, Rule
+from fencepost.checkers.core.rule import INTACT_METADATA, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -25,6 +25,7 @@ LEADER_EPOCH_MONOTONE = Rule(
     "A replica becomes leader or follower only in a leader epoch that is newer than its last one.",
     "KAFKA-1188",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

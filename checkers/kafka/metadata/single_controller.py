@@ -22,7 +22,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, WITH_QUORUM, ZK, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, WITH_QUORUM, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import sender_of
@@ -35,6 +35,7 @@ SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
     "At most one process acts as the controller in a controller epoch, and only after it has won that epoch.",
     "KIP-631",
+    layer=Layer.METADATA,
 )
 PREFIX = Rule(
     "ControllerStateIsPrefix",
@@ -42,12 +43,14 @@ PREFIX = Rule(
     "KAFKA-15345",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 IN_MIGRATION = Rule(
     "SingleControllerInMigration",
     "Between the quorum's takeover and a rollback, no broker wins `/controller`.",
     "KIP-866",
     modes=(MIGRATION,),
+    layer=Layer.METADATA,
 )
 _Action = ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest
 

@@ -30,7 +30,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
@@ -54,6 +54,7 @@ STALE_AUTHORITY = Rule(
     "NoStaleAuthority",
     "No node or store changes its state on the authority of an older epoch than one that it has seen.",
     "KIP-98, KIP-320, KIP-380, KIP-595, Zab",
+    layer=Layer.METADATA,
 )
 _STALE = ("STALE_BROKER_EPOCH", "FENCED_LEADER_EPOCH", "INVALID_UPDATE_VERSION")
 

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import PartitionChange, identity
 from fencepost.checkers.state.shared import SharedState
@@ -32,6 +32,7 @@ SUPERSEDED = Rule(
     "A node does not act as leader or follower in an epoch after it has received the end of that role.",
     "KIP-101, KIP-595, KIP-631",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 _ReplicaRole = ev.LeaderStart | ev.FollowerStart

@@ -16,7 +16,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.metadata_view import NO_LEADER_CHANGE
 from fencepost.checkers.state.shared import SharedState
@@ -31,11 +31,13 @@ PARTITION_EPOCH = Rule(
     "decrease.",
     "KIP-497",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 TOPIC_ID = Rule(
     "TopicIdConsistency",
     "A name belongs to one topic at a time, a topic id is never reused, and records refer only to existing topics.",
     "KIP-516",
+    layer=Layer.METADATA,
 )
 BOOTSTRAP = Rule(
     "BootstrapRecordsPresent",
@@ -43,6 +45,7 @@ BOOTSTRAP = Rule(
     "KAFKA-20839",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

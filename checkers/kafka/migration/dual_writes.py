@@ -31,7 +31,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.progress import DUAL_WRITE, dual_write_limit_us
@@ -53,6 +53,7 @@ BEHIND = Rule(
     "newer one.",
     "KIP-866",
     modes=(MIGRATION,),
+    layer=Layer.METADATA,
 )
 UP_TO = Rule(
     "WrittenUpToOffset",
@@ -60,12 +61,14 @@ UP_TO = Rule(
     "KAFKA-15010",
     modes=(MIGRATION,),
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 WHOLE = Rule(
     "RolledBackWhole",
     "At a rollback, ZooKeeper has all metadata that the quorum has committed.",
     "KIP-866",
     modes=(MIGRATION,),
+    layer=Layer.METADATA,
 )
 
 

@@ -11,7 +11,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -25,6 +25,7 @@ UPDATED = Rule(
     "KIP-866",
     modes=(MIGRATION,),
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
@@ -37,6 +37,7 @@ WHOLE = Rule(
     "The quorum starts with all metadata that ZooKeeper had when the quorum claimed `/controller`, and no other.",
     "KIP-866",
     modes=(MIGRATION,),
+    layer=Layer.METADATA,
 )
 ONE_SIDE = Rule(
     "OneSideDecides",
@@ -44,6 +45,7 @@ ONE_SIDE = Rule(
     "KIP-866",
     modes=(MIGRATION,),
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

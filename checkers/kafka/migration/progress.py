@@ -32,7 +32,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Rule
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.tables import takes_over
@@ -53,18 +53,25 @@ _REMOVE_QUORUM, _DELETE_ZNODES = "remove-quorum", "delete-znodes"
 
 _rule = partial(Rule, source="KIP-866", modes=(MIGRATION,))
 COMPLETES = _rule(
-    "MigrationEventuallyCompletes", "After the faults, the operator can complete every step of the migration."
+    "MigrationEventuallyCompletes",
+    "After the faults, the operator can complete every step of the migration.",
+    layer=Layer.METADATA,
 )
 ROLLBACK_COMPLETES = _rule(
-    "RollBackEventuallyCompletes", "After the faults, a rollback that the operator has begun completes."
+    "RollBackEventuallyCompletes",
+    "After the faults, a rollback that the operator has begun completes.",
+    layer=Layer.METADATA,
 )
-STAYS_ROLLED_BACK = _rule("RolledBackForGood", "Once a rollback has begun, the quorum does not take over the metadata.")
+STAYS_ROLLED_BACK = _rule(
+    "RolledBackForGood", "Once a rollback has begun, the quorum does not take over the metadata.", layer=Layer.METADATA
+)
 DUAL_WRITE = _rule(
     "DualWriteBoundedTime",
     "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes, and each "
     "change reaches ZooKeeper, within a time limit.",
     source="KAFKA-16171",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

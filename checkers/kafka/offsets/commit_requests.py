@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
@@ -32,8 +32,14 @@ AS_SENT = Rule(
     "CommitAppendedAsSent",
     "A coordinator acknowledges a commit only after it has appended those offsets, for that member and generation.",
     "KIP-447",
+    layer=Layer.COORDINATORS,
 )
-RETAINED = Rule("OffsetKeptForRetention", "An offset expires only after its whole retention.", source="KIP-211")
+RETAINED = Rule(
+    "OffsetKeptForRetention",
+    "An offset expires only after its whole retention.",
+    source="KIP-211",
+    layer=Layer.COORDINATORS,
+)
 
 
 class _Commit(NamedTuple):

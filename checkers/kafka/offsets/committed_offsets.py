@@ -24,7 +24,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch
@@ -44,6 +44,7 @@ READABLE = Rule(
     "later one.",
     "manual",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

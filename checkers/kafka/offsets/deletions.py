@@ -30,7 +30,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.registers.rules import REQUESTED
@@ -51,6 +51,7 @@ STAYS_DELETED = Rule(
     "A fetch returns no offset that was deleted or has expired.",
     "KIP-496",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 OffsetOperation = ev.OffsetFetch | ev.DeleteOffsets | ev.DeleteGroup

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -32,18 +32,21 @@ STALE = Rule(
     "No offset commit is accepted from a member, generation or owner that has been replaced.",
     "KIP-345",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 OWNER = Rule(
     "AtMostOnceOwner",
     "In one generation, a partition is assigned to at most one member, and no other member commits its offset.",
     "manual",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 IN_USE = Rule(
     "OffsetInUseNeverExpires",
     "No offset expires or is deleted while a member of its group uses it.",
     "KIP-211",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

@@ -22,7 +22,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
@@ -39,6 +39,7 @@ MONOTONE = Rule(
     "not promised by Kafka",
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 AGREE = Rule(
     "OffsetStoresAgree",
@@ -46,6 +47,7 @@ AGREE = Rule(
     "not promised by Kafka",
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

@@ -5,7 +5,7 @@ A loss by Kafka's design is expected only if a generated fault destroyed the dat
 """
 
 from fencepost.checkers.core.findings import Result, Violation
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker
 from fencepost.checkers.policy.operator_steps import LOSS_RULES
 from fencepost.histories.event import Event
@@ -14,9 +14,14 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.plurals import count
 
 KEEPS_DATA = Rule(
-    "ProcedureKeepsData", "After a procedure, each created topic and each acknowledged record is there.", SOURCE
+    "ProcedureKeepsData",
+    "After a procedure, each created topic and each acknowledged record is there.",
+    SOURCE,
+    layer=Layer.PROCEDURE,
 )
-KEEPS_OFFSETS = Rule("ProcedureKeepsOffsets", "After a procedure, each committed offset is there.", SOURCE)
+KEEPS_OFFSETS = Rule(
+    "ProcedureKeepsOffsets", "After a procedure, each committed offset is there.", SOURCE, layer=Layer.PROCEDURE
+)
 
 
 #: The rules that find lost data -> whether that is always an offset.

@@ -21,7 +21,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker, split_of
 from fencepost.checkers.kafka.procedures.notes import suspension_notes
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US, ISR
@@ -38,14 +38,19 @@ NO_SPLIT = Rule(
     "NoSplitCluster",
     "After a procedure, the controllers form one quorum, and ZooKeeper's servers one ensemble.",
     SOURCE,
+    layer=Layer.PROCEDURE,
 )
 STEP_ENDS = Rule(
-    "StepEnds", "Each step of a procedure ends, at the latest the recovery time after the last fault.", SOURCE
+    "StepEnds",
+    "Each step of a procedure ends, at the latest the recovery time after the last fault.",
+    SOURCE,
+    layer=Layer.PROCEDURE,
 )
 WORKS = Rule(
     "ProcedureLeavesWorkingCluster",
     "After a procedure, the quorum has a leader, each started node is a part of the cluster, and clients are served.",
     SOURCE,
+    layer=Layer.PROCEDURE,
 )
 
 

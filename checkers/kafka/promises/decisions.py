@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import QUORUM_WIPED
 from fencepost.checkers.state.metadata_view import identity
@@ -34,6 +34,7 @@ DECIDED = Rule(
     "A leadership, transaction, epoch or producer id is used only after a majority has agreed.",
     "Raft, Zab",
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 
 

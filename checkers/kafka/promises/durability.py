@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import WIPED_DISK
 from fencepost.checkers.state.shared import SharedState
@@ -40,12 +40,14 @@ DURABLE = Rule(
     "Raft, Zab",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 KEPT = Rule(
     "PromiseKept",
     "No vote, accepted epoch or acknowledgement is withdrawn, and no producer id is given out twice.",
     "Raft, Zab, KIP-730",
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 _PRODUCER_IDS = ("producer id", "producer id block")

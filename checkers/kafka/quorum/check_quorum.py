@@ -22,7 +22,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK
@@ -38,6 +38,7 @@ STALE_LEADER = timed_rule(
     source="KAFKA-15489",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 #: Kafka's default, used if the header has no fetch timeout.

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
@@ -33,7 +33,12 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 ELECTION_SAFETY = Rule(
-    "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()
+    "ElectionSafety",
+    "At most one voter becomes the leader of an epoch.",
+    "Raft",
+    modes=WITH_QUORUM,
+    assumes=(),
+    layer=Layer.CONSENSUS,
 )
 SINGLE_LEADER = Rule(
     "SingleLeader",
@@ -41,6 +46,7 @@ SINGLE_LEADER = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     assumes=(),
+    layer=Layer.CONSENSUS,
 )
 VOTE_ONCE = Rule(
     "VoteOncePerEpoch",
@@ -49,6 +55,7 @@ VOTE_ONCE = Rule(
     modes=WITH_QUORUM,
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 MONOTONIC_EPOCH = Rule(
     "MonotonicEpoch",
@@ -57,6 +64,7 @@ MONOTONIC_EPOCH = Rule(
     modes=WITH_QUORUM,
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 

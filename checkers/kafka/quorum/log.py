@@ -31,7 +31,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -48,6 +48,7 @@ LOG_MATCHING = Rule(
     "Raft",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 MAJORITY = Rule(
     "MajorityReachedHighWatermark",
@@ -55,18 +56,21 @@ MAJORITY = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 COMPLETENESS = Rule(
     "LeaderCompleteness",
     "A new leader of the quorum has all metadata that was committed in earlier epochs.",
     "Raft",
     modes=WITH_QUORUM,
+    layer=Layer.CONSENSUS,
 )
 CONSISTENT = Rule(
     "ConsistentCommittedData",
     "All voters have the same batches below their high watermarks.",
     "Raft",
     modes=WITH_QUORUM,
+    layer=Layer.CONSENSUS,
 )
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
@@ -74,6 +78,7 @@ MONOTONIC = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 NO_TRUNCATION = Rule(
     "NoTruncationBelowHighWatermark",
@@ -82,6 +87,7 @@ NO_TRUNCATION = Rule(
     modes=WITH_QUORUM,
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 NO_ILLEGAL_STATE = Rule(
     "NoIllegalState",
@@ -89,6 +95,7 @@ NO_ILLEGAL_STATE = Rule(
     "KIP-595",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 

@@ -18,7 +18,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_CLOCKS, MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import INTACT_CLOCKS, MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -33,6 +33,7 @@ LEADER_STABILITY = Rule(
     modes=WITH_QUORUM,
     assumes=INTACT_CLOCKS,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 

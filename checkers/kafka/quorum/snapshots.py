@@ -25,7 +25,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
@@ -42,6 +42,7 @@ AT_LOG_START = Rule(
     "KIP-630",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 DURABLE = Rule(
     "SnapshotDurable",
@@ -50,6 +51,7 @@ DURABLE = Rule(
     modes=WITH_QUORUM,
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 NEVER_LOAD = Rule(
     "LeaderNeverLoadSnapshot",
@@ -57,12 +59,14 @@ NEVER_LOAD = Rule(
     "KIP-630",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 EQUIVALENCE = Rule(
     "SnapshotEquivalence",
     "A snapshot has the same metadata as a replay of the log up to its offset.",
     "KIP-630",
     modes=WITH_QUORUM,
+    layer=Layer.CONSENSUS,
 )
 NOT_STARTING = Rule(
     "NoSnapshotWhileStarting",
@@ -70,6 +74,7 @@ NOT_STARTING = Rule(
     "KAFKA-13968",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 

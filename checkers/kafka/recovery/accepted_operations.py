@@ -11,7 +11,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ZK
+from fencepost.checkers.core.rule import ZK, Layer
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, NOT_YET_DUE, Cause
@@ -29,6 +29,7 @@ ENDS = timed_rule(
     "AcceptedOperationEnds",
     "After the faults, the controller has completed each accepted creation, deletion and reassignment.",
     modes=(ZK,),
+    layer=Layer.METADATA,
 )
 _TOPICS = "/brokers/topics"
 

@@ -40,7 +40,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
-from fencepost.checkers.core.rule import MIGRATION, ZK
+from fencepost.checkers.core.rule import MIGRATION, ZK, Layer
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
@@ -64,22 +64,34 @@ CONTROLLER = timed_rule(
     "ControllerBoundedTime",
     "While a majority of the voters or ZooKeeper servers is healthy, a controller becomes active within a time limit.",
     source="KIP-631",
+    layer=Layer.METADATA,
 )
 UNFENCED = timed_rule(
-    "UnfencedBoundedTime", "A healthy broker is registered and unfenced within a time limit.", source="KIP-631"
+    "UnfencedBoundedTime",
+    "A healthy broker is registered and unfenced within a time limit.",
+    source="KIP-631",
+    layer=Layer.METADATA,
 )
 LEADER = timed_rule(
     "LeaderBoundedTime",
     "A partition whose leader or another ISR member is healthy has a working leader within a time limit.",
+    layer=Layer.METADATA,
 )
-ISR = timed_rule("IsrBoundedTime", "A healthy replica of a healthy leader joins the ISR within a time limit.")
+ISR = timed_rule(
+    "IsrBoundedTime",
+    "A healthy replica of a healthy leader joins the ISR within a time limit.",
+    layer=Layer.REPLICATION,
+)
 COORDINATOR = timed_rule(
-    "CoordinatorBoundedTime", "A healthy leader of an offsets partition loads its groups within a time limit."
+    "CoordinatorBoundedTime",
+    "A healthy leader of an offsets partition loads its groups within a time limit.",
+    layer=Layer.COORDINATORS,
 )
 COMMIT = timed_rule(
     "CommitBoundedTime",
     "If the leader and enough ISR members are healthy, writes commit within a time limit, because lagging followers "
     "leave the ISR.",
+    layer=Layer.COORDINATORS,
 )
 
 

@@ -30,7 +30,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, ZK, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.final_state import AWAIT, Operator, Server, read
@@ -54,31 +54,38 @@ LEADER_ELECTED = timed_rule(
     "EventuallyLeaderElected",
     "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
     source="KIP-595",
+    layer=Layer.METADATA,
 )
 CONTROLLER = timed_rule(
     "ControllerAvailability",
     "After the faults, exactly one controller is active, in the latest epoch.",
     source="KIP-631",
+    layer=Layer.METADATA,
 )
 METADATA = timed_rule(
     "EventuallyMetadataConverges",
     "After the faults, every broker and controller has the committed metadata.",
     source="KIP-631",
+    layer=Layer.METADATA,
 )
 UNFENCED = timed_rule(
     "EventuallyUnfenced",
     "After the faults, every broker runs unfenced, under its registered broker epoch.",
     source="KIP-631",
     modes=WITH_QUORUM,
+    layer=Layer.METADATA,
 )
 ISR = timed_rule(
-    "IsrEventuallyConverges", "After the faults, every partition has a leader, and all running replicas are in its ISR."
+    "IsrEventuallyConverges",
+    "After the faults, every partition has a leader, and all running replicas are in its ISR.",
+    layer=Layer.REPLICATION,
 )
 REASSIGNED = timed_rule(
     "ReassignmentEnds",
     "After the faults, a reassignment whose target replicas are all in sync has completed.",
     source="KIP-455",
     modes=WITH_QUORUM,
+    layer=Layer.REPLICATION,
 )
 STRAY = timed_rule(
     "NoStrayReplica",
@@ -86,6 +93,7 @@ STRAY = timed_rule(
     source="KAFKA-16120",
     modes=WITH_QUORUM,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 #: Metadata that was applied this shortly before the end need not have reached every node.

@@ -17,7 +17,7 @@ unregistered when that session expires.
 """
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.rule import WITH_ZOOKEEPER, ZK
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, ZK, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.final_state import CachedPartition, read
@@ -39,6 +39,7 @@ REGISTERED = timed_rule(
     "After the faults, every broker runs and is registered in ZooKeeper under its own broker epoch.",
     source="KAFKA-7165",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.METADATA,
 )
 
 _ESTABLISHED = ("leading", "following")

@@ -24,7 +24,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MIGRATION
+from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
@@ -38,11 +38,13 @@ LAGGING = timed_rule(
     "LaggingFollowerRemoved",
     "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 PREFERRED = timed_rule(
     "PreferredLeaderRestored",
     "Automatic balancing elects an in-sync preferred replica within one interval.",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 #: The time for messages and disks.

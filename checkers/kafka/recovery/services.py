@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.routing import EventRouter, Handler, handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
@@ -34,17 +34,28 @@ from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary.operations import READ_COMMITTED
 
-WRITTEN = timed_rule("EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.")
-READABLE = timed_rule("EventuallyReadable", "After the faults, each partition can be read.")
-JOINED = timed_rule("GroupEventuallyJoined", "After the faults, each group can be joined.")
-COMMITTED = timed_rule("CommitEventuallyAccepted", "After the faults, each group can commit offsets.")
-FETCHED = timed_rule("CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.")
+WRITTEN = timed_rule(
+    "EventuallyWriteAcked",
+    "After the faults, each partition acknowledges a write with `acks=all`.",
+    layer=Layer.CLIENTS,
+)
+READABLE = timed_rule("EventuallyReadable", "After the faults, each partition can be read.", layer=Layer.CLIENTS)
+JOINED = timed_rule("GroupEventuallyJoined", "After the faults, each group can be joined.", layer=Layer.CLIENTS)
+COMMITTED = timed_rule(
+    "CommitEventuallyAccepted", "After the faults, each group can commit offsets.", layer=Layer.CLIENTS
+)
+FETCHED = timed_rule(
+    "CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.", layer=Layer.CLIENTS
+)
 ADMINISTERED = timed_rule(
     "EventuallyAdministered",
     "After the faults, clients can create and delete topics, create ACLs, and change settings.",
+    layer=Layer.CLIENTS,
 )
 CONSUMED = timed_rule(
-    "EventuallyConsumed", "After the faults, consumers get records from every partition that was written."
+    "EventuallyConsumed",
+    "After the faults, consumers get records from every partition that was written.",
+    layer=Layer.CLIENTS,
 )
 
 #: Permanent refusals, which say nothing about recovery.

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, MECHANISM, Rule
+from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
@@ -31,16 +31,28 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
-REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
+REASSIGNMENT = Rule(
+    "ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455", layer=Layer.REPLICATION
+)
 RESIGNS = timed_rule(
     "CoordinatorResigns",
     "A broker unloads the groups of a partition that it no longer leads, and its transactions before it loads again.",
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
-REBALANCE = timed_rule("RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.")
-ANSWERED = timed_rule("RequestAnswered", "A running server answers every request, even if too late.")
+REBALANCE = timed_rule(
+    "RebalanceCompletes",
+    "After the faults, a group that keeps rebalancing gets an assignment.",
+    layer=Layer.COORDINATORS,
+)
+ANSWERED = timed_rule(
+    "RequestAnswered", "A running server answers every request, even if too late.", layer=Layer.CLIENTS
+)
 ADDITION = timed_rule(
-    "VoterAdditionEnds", "After the faults, the quorum's leader decides a request to add a voter.", modes=(KRAFT,)
+    "VoterAdditionEnds",
+    "After the faults, the quorum's leader decides a request to add a voter.",
+    modes=(KRAFT,),
+    layer=Layer.METADATA,
 )
 
 #: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.

@@ -18,7 +18,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACTS, WITHOUT_FAULT
@@ -37,6 +37,7 @@ FALSE_REFUSAL = Rule(
     "A valid request to healthy nodes succeeds, and an error that states a fact is true even during faults.",
     "manual",
     assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
 )
 _FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
 

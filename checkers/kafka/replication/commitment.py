@@ -21,7 +21,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -36,16 +36,29 @@ ANSWERED = Rule(
     "manual",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
-READ = Rule("OnlyCommittedRead", "A consumer gets only records below a high watermark.", "manual", assumes=())
+READ = Rule(
+    "OnlyCommittedRead",
+    "A consumer gets only records below a high watermark.",
+    "manual",
+    assumes=(),
+    layer=Layer.REPLICATION,
+)
 FETCHED = Rule(
     "OnlyCommittedOffsetsFetched",
     "A fetch of offsets returns only commits below a high watermark.",
     "KIP-447",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 WITHIN = Rule(
-    "HighWatermarkWithinLog", "A replica's high watermark is never outside its log.", "TLA+", assumes=(), kind=MECHANISM
+    "HighWatermarkWithinLog",
+    "A replica's high watermark is never outside its log.",
+    "TLA+",
+    assumes=(),
+    kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

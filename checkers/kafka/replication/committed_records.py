@@ -31,7 +31,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, UNANSWERED_ATTEMPT, Cause
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
@@ -48,18 +48,21 @@ COMPLETENESS = Rule(
     "A new leader of a partition has every record that was committed in earlier epochs.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    layer=Layer.REPLICATION,
 )
 NOWHERE = Rule(
     "NoCommittedRecordLostGlobally",
     "If a new leader lacks a committed record, at least one replica still has it.",
     "TLA+",
     assumes=INTACT_RECORDS,
+    layer=Layer.REPLICATION,
 )
 LASTS = Rule(
     "TopicLastsUntilDeleted",
     "A topic is removed only if a client requested the deletion of that topic.",
     "KIP-516",
     assumes=INTACT_RECORDS,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -19,7 +19,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, PartitionMetadata
@@ -35,6 +35,7 @@ CLEAN_ELECTION = Rule(
     "A partition's new leader comes from its ISR, unless a request or a setting allows an unclean election.",
     "KIP-106, KIP-460",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 _SETTING = "unclean.leader.election.enable"
 

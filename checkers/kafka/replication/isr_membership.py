@@ -31,7 +31,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.metadata_view import PartitionChange, identity
@@ -48,6 +48,7 @@ ONE_LEADER = Rule(
     "At most one broker leads a partition in a leader epoch.",
     "KIP-101",
     assumes=INTACT_RECORDS,
+    layer=Layer.REPLICATION,
 )
 LEADER_IN_ISR = Rule(
     "LeaderInIsr",
@@ -55,6 +56,7 @@ LEADER_IN_ISR = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 IN_SYNC = Rule(
     "OnlyInSyncReplicasJoin",
@@ -63,6 +65,7 @@ IN_SYNC = Rule(
     "KAFKA-7128",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 NEVER_EMPTY = Rule(
     "IsrNeverEmpty",
@@ -70,6 +73,7 @@ NEVER_EMPTY = Rule(
     "KIP-966",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 FENCED = Rule(
     "NoFencedBrokerInIsr",
@@ -79,6 +83,7 @@ FENCED = Rule(
     modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 UNCLEAN = Rule(
     "UncleanReplicaExcluded",
@@ -88,6 +93,7 @@ UNCLEAN = Rule(
     modes=WITH_QUORUM,
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 SUPERSET = Rule(
     "ReplicationQuorumSuperset",
@@ -95,6 +101,7 @@ SUPERSET = Rule(
     "KIP-497",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 COMPARED = Rule(
     "IsrComparedAndSet",
@@ -103,6 +110,7 @@ COMPARED = Rule(
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -38,7 +38,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
 from fencepost.checkers.state.event_index import NOW
@@ -56,6 +56,7 @@ WEAK = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 STRONG = Rule(
     "StrongIsr",
@@ -63,6 +64,7 @@ STRONG = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 CANDIDATES = Rule(
     "LeaderCandidateCompleteness",
@@ -70,12 +72,14 @@ CANDIDATES = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 MATCHING = Rule(
     "LogMatching",
     "Two replicas of a partition have the same records below both of their high watermarks.",
     "KIP-101",
     assumes=INTACT_RECORDS,
+    layer=Layer.REPLICATION,
 )
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
@@ -84,6 +88,7 @@ MONOTONIC = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -31,6 +31,7 @@ ACKS = Rule(
     "`min.insync.replicas` members.",
     "manual",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 HIGH_WATERMARK = Rule(
     "HighWatermarkNeedsMinIsr",
@@ -38,6 +39,7 @@ HIGH_WATERMARK = Rule(
     "KAFKA-15583",
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery import final_state
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
@@ -39,6 +39,7 @@ EXISTS = Rule(
     "NamedStateExists",
     "Every replica, leader and coordinator that the committed metadata names exists on its broker.",
     "KIP-631",
+    layer=Layer.REPLICATION,
 )
 
 #: An internal topic -> the events with which a broker begins and ceases to be the coordinator of a partition.

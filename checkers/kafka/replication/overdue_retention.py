@@ -7,6 +7,7 @@ checked at the end, for records whose segment had expired when the cluster recov
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import Needs
@@ -19,7 +20,10 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
 EXPIRED_DELETED = timed_rule(
-    "ExpiredRecordsDeleted", "After the faults, a leader deletes the segments that have expired.", source="UnifiedLog"
+    "ExpiredRecordsDeleted",
+    "After the faults, a leader deletes the segments that have expired.",
+    source="UnifiedLog",
+    layer=Layer.REPLICATION,
 )
 
 

@@ -9,7 +9,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
@@ -20,6 +20,7 @@ PRODUCER_KEPT = Rule(
     "A replica forgets a producer only after `producer.id.expiration.ms`.",
     "KIP-854",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -10,7 +10,7 @@ controller failed between the two, its successor would no longer know the replic
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -22,6 +22,7 @@ KEEPS_COPIES = Rule(
     "A reassignment removes replicas only once the new ones are in sync.",
     "KIP-455",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -27,7 +27,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.event_index import NOW
@@ -49,21 +49,27 @@ ONLY_EXPIRED = Rule(
     "leader allows.",
     "UnifiedLog",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 DELETED = Rule(
-    "RecordDeletionTakesEffect", "DeleteRecords succeeds only when the low watermark has reached its offset.", "KIP-107"
+    "RecordDeletionTakesEffect",
+    "DeleteRecords succeeds only when the low watermark has reached its offset.",
+    "KIP-107",
+    layer=Layer.REPLICATION,
 )
 NO_REUSE = Rule(
     "NoOffsetReused",
     "A deletion does not move a log's end, and no later record gets an offset below the log's start.",
     "UnifiedLog",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 RETURNS = Rule(
     "FollowerBehindStartReturns",
     "A follower whose log ends below its leader's log start offset begins again there.",
     "AbstractFetcherThread",
     kind=MECHANISM,
+    layer=Layer.REPLICATION,
 )
 
 

@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -24,6 +24,7 @@ SURVIVE = Rule(
     "A power loss takes no record that the broker had to sync before.",
     "UnifiedLog, LogManager",
     assumes=(),
+    layer=Layer.REPLICATION,
 )
 
 

@@ -1,6 +1,6 @@
 """The rules of share groups that several checkers report, and what their findings have in common."""
 
-from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, Rule, RuleKind
+from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, Layer, Rule, RuleKind
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.group_partitions import SHARE_TOPIC
@@ -11,7 +11,7 @@ from fencepost.histories.vocabulary import ShareLeaderEvent
 
 def share_rule(name: str, statement: str, kind: RuleKind = GUARANTEE) -> Rule:
     """Return a rule of KIP-932."""
-    return Rule(name, statement, "KIP-932", (KRAFT,), INTACT_RECORDS, kind)
+    return Rule(name, statement, "KIP-932", (KRAFT,), INTACT_RECORDS, kind, layer=Layer.COORDINATORS)
 
 
 STAYS_FINISHED = share_rule(

@@ -21,7 +21,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import Handler, handles
-from fencepost.checkers.core.rule import MECHANISM
+from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import has_known_timing, timed_rule
 from fencepost.checkers.policy.causes import POSTPONED, TIGHT_TIMING
@@ -38,6 +38,7 @@ NEEDLESS = timed_rule(
     "Without a fault that explains it, no member, broker, session, leader or controller is "
     "expelled, fenced or deposed.",
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 _ESTABLISHED = ("leader", "follower", "leading", "following")

@@ -10,7 +10,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM
+from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.policy.causes import MOVED_CLOCK
@@ -20,7 +20,10 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 EARLY = timed_rule(
-    "NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.", kind=MECHANISM
+    "NoEarlyTimeout",
+    "A member is expelled only after a whole timeout, which each new leader restarts.",
+    kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

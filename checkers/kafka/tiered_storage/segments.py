@@ -18,7 +18,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHANISM, Rule, RuleKind
+from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHANISM, Layer, Rule, RuleKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
@@ -36,7 +36,7 @@ from fencepost.histories.tiered_storage import SegmentState
 
 def tiering_rule(name: str, statement: str, kind: RuleKind = GUARANTEE) -> Rule:
     """Return a rule of tiered storage. Each rests on the records of the metadata topic."""
-    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS, kind)
+    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS, kind, layer=Layer.REPLICATION)
 
 
 IN_SOME_TIER = tiering_rule(

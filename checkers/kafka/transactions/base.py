@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
+from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -37,30 +37,35 @@ ATOMICITY = Rule(
     "All records and offsets of a transaction commit or abort together, as its client was answered.",
     "KIP-98",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 PRECOMMITTED = Rule(
     "NoPrecommittedRead",
     "`read_committed` returns no record before its transaction commits.",
     "KIP-98",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 FENCING = Rule(
     "ProducerFencing",
     "A replaced producer or coordinator can neither commit nor write with its old epoch.",
     "KIP-98",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 HANGING = Rule(
     "NoHangingTransaction",
     "Every open transaction is known to its coordinator, and ends after its timeout.",
     "KIP-664",
     assumes=INTACT_RECORDS_AND_CLOCKS,
+    layer=Layer.COORDINATORS,
 )
 ENDS = Rule(
     "TxnEventuallyEnds",
     "After the faults, each transactional id can be initialised and commit.",
     "KIP-98",
     assumes=INTACT_RECORDS_AND_CLOCKS,
+    layer=Layer.COORDINATORS,
 )
 
 

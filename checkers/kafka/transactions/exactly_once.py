@@ -25,7 +25,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER, is_read_committed
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
@@ -40,6 +40,7 @@ EXACTLY_ONCE = Rule(
     "Each input below a pipeline's committed offset has exactly one committed output, and no other has any.",
     "KIP-447",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

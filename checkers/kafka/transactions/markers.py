@@ -36,7 +36,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.kafka.transactions.disturbances import overtaking
@@ -65,8 +65,15 @@ DECISION = Rule(
     "KIP-98",
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
-OWN = Rule("MarkerEndsItsOwnTxn", "A marker ends no records of another transaction.", "KIP-890", assumes=INTACT_RECORDS)
+OWN = Rule(
+    "MarkerEndsItsOwnTxn",
+    "A marker ends no records of another transaction.",
+    "KIP-890",
+    assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
+)
 
 
 class Markers(TransactionChecker):

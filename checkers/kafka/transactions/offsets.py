@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
 from fencepost.checkers.kafka.offsets.generations import IN_USE
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
@@ -35,6 +35,7 @@ STABLE = Rule(
     "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
     "KIP-447",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

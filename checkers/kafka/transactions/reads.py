@@ -29,7 +29,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC
@@ -48,9 +48,14 @@ ABORTED = Rule(
     "`read_committed` returns no record of an aborted transaction.",
     "Adya's G1a",
     assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 SKIPPED = Rule(
-    "NoCommittedRecordSkipped", "`read_committed` skips no committed record.", "KIP-98", assumes=INTACT_RECORDS
+    "NoCommittedRecordSkipped",
+    "`read_committed` skips no committed record.",
+    "KIP-98",
+    assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
 )
 
 

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Rule
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.transactions.base import is_in_memory
 from fencepost.checkers.state.event_index import NOW
@@ -39,17 +39,20 @@ FOLLOWS = Rule(
     "Each state that a transaction coordinator writes follows from its last state and from a request or a timeout.",
     "KIP-98, KIP-360, KIP-890",
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 TRUE_RESPONSE = Rule(
     "TxnResponseIsTrue",
     "A transaction coordinator confirms only what its log has replicated, and does not refuse the current producer.",
     "KIP-98, KIP-890",
+    layer=Layer.COORDINATORS,
 )
 ADDED = Rule(
     "WrittenOnlyIfAdded",
     "A leader appends a transaction's records only after the coordinator has added the partition in that epoch.",
     "KIP-890",
     kind=MECHANISM,
+    layer=Layer.COORDINATORS,
 )
 
 _VERDICTS = {"commit": COMMIT, "abort": ABORT}

@@ -26,7 +26,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
 from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
@@ -48,6 +48,7 @@ SPURIOUS = Rule(
     "A producer is fenced only by a successor, a timeout or an expiry, and fails only under faults.",
     "KIP-890",
     assumes=INTACT_RECORDS_AND_CLOCKS,
+    layer=Layer.COORDINATORS,
 )
 
 #: The time for messages and disks, beyond the interval of the check for timeouts.

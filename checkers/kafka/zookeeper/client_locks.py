@@ -17,7 +17,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -26,16 +26,25 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 EXCLUSION = Rule(
-    "LockExclusion", "Two sessions never hold the same ephemeral znode at once.", "guide", modes=(ENSEMBLE,)
+    "LockExclusion",
+    "Two sessions never hold the same ephemeral znode at once.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 LASTS = Rule(
     "EphemeralLasts",
     "An ephemeral znode exists until its session ends or its owner deletes it.",
     "guide",
     modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 ENDS = Rule(
-    "EphemeralEnds", "At the end of the run, no znode belongs to an expired session.", "guide", modes=(ENSEMBLE,)
+    "EphemeralEnds",
+    "At the end of the run, no znode belongs to an expired session.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 
 

@@ -12,7 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -25,6 +25,7 @@ LOST = Rule(
     "After the faults, each znode has its last acknowledged version or a later one.",
     "guide",
     modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 
 

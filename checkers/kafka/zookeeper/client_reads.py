@@ -15,7 +15,7 @@ from typing import Any
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -24,16 +24,25 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 SESSION_ORDER = Rule(
-    "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)
+    "SessionOrder",
+    "After a session has seen a zxid, it reads no older state of any znode.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 ONE_VALUE = Rule(
-    "OneValue", "All clients see the same value and zxid for one version of a znode.", "guide", modes=(ENSEMBLE,)
+    "OneValue",
+    "All clients see the same value and zxid for one version of a znode.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 WRITTEN = Rule(
     "OnlyWrittenValues",
     "Each version of a znode comes from an update that was not refused, and no update creates two versions.",
     "guide",
     modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 
 

@@ -8,7 +8,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.policy.causes import NOT_OBSERVED
@@ -19,7 +19,11 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 SERVES = Rule(
-    "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.", "guide", modes=(ENSEMBLE,)
+    "ServesAfterHeal",
+    "After the faults, ZooKeeper acknowledges an update of every client.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 
 

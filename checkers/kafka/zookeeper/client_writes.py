@@ -15,7 +15,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ENSEMBLE, Rule
+from fencepost.checkers.core.rule import ENSEMBLE, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
@@ -31,9 +31,14 @@ LINEARIZABLE = Rule(
     "The updates of a znode are linearizable, and each creates the next version.",
     "guide",
     modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 ZXID_ORDER = Rule(
-    "ZxidOrder", "An update that begins after another has returned gets a higher zxid.", "guide", modes=(ENSEMBLE,)
+    "ZxidOrder",
+    "An update that begins after another has returned gets a higher zxid.",
+    "guide",
+    modes=(ENSEMBLE,),
+    layer=Layer.METADATA,
 )
 
 _MODEL = "versioned-register"

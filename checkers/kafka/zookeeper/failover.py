@@ -13,7 +13,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
@@ -28,6 +28,7 @@ REMOVES_DEAD = Rule(
     "ReplicaStateMachine",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

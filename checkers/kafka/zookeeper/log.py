@@ -27,7 +27,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.zookeeper.trees import CommittedTrees
@@ -40,7 +40,12 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 ONE_LEADER = Rule(
-    "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()
+    "ZkOneLeaderPerEpoch",
+    "At most one ZooKeeper server leads an epoch.",
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+    assumes=(),
+    layer=Layer.CONSENSUS,
 )
 MONOTONIC_EPOCH = Rule(
     "ZkMonotonicEpoch",
@@ -49,6 +54,7 @@ MONOTONIC_EPOCH = Rule(
     modes=WITH_ZOOKEEPER,
     assumes=(),
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 LOG_MATCHING = Rule(
     "ZkLogMatching",
@@ -56,18 +62,21 @@ LOG_MATCHING = Rule(
     "Zab",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 TOTAL_ORDER = Rule(
     "ZkTotalOrder",
     "Servers apply transactions in zxid order, and have equal trees at equal zxids.",
     "Zab",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 DURABLE = Rule(
     "ZkCommittedTxnDurable",
     "Every later leader has each transaction that a server has applied or that an established leader had.",
     "Zab",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 NO_ILLEGAL_STATE = Rule(
     "ZkNoIllegalState",
@@ -75,6 +84,7 @@ NO_ILLEGAL_STATE = Rule(
     "Zab",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 

@@ -13,7 +13,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_CLOCKS, MECHANISM, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import INTACT_CLOCKS, MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -28,6 +28,7 @@ OWNED_BY_SESSION = Rule(
     modes=WITH_ZOOKEEPER,
     assumes=INTACT_CLOCKS,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 
@@ -79,6 +80,7 @@ REFUSED = Rule(
     "KIP-841",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 
 

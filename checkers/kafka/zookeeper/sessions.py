@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
@@ -30,18 +30,21 @@ SINGLE_IMAGE = Rule(
     "A client never sees an older state than it has seen, whichever server it connects to.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 CLIENT_ORDER = Rule(
     "ZkClientOrder",
     "The requests of a session take effect and are answered in the order in which they were sent.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 EPHEMERALS_GONE = Rule(
     "ZkEphemeralsGone",
     "After a session has ended, its ephemeral znodes are gone and its writes fail.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 SESSION_KEPT = Rule(
     "ZkSessionKept",
@@ -49,12 +52,14 @@ SESSION_KEPT = Rule(
     "guide",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 WATCH_BEFORE_DATA = Rule(
     "ZkWatchBeforeData",
     "A client gets the watch event for a change before it can read that change.",
     "guide",
     modes=WITH_ZOOKEEPER,
+    layer=Layer.CONSENSUS,
 )
 
 

@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Deadline, DeadlineChecker, has_known_timing, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
@@ -26,6 +26,7 @@ SNAPSHOTS_TAKEN = timed_rule(
     source="SyncRequestProcessor",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.METADATA,
 )
 _DEFAULT_SNAP_COUNT = 100_000
 #: Upper limits for the znodes of an empty cluster, and for those of a partition with a topic of its own.

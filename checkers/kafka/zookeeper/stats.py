@@ -9,7 +9,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -22,6 +22,7 @@ CURRENT = Rule(
     "guide",
     modes=WITH_ZOOKEEPER,
     kind=MECHANISM,
+    layer=Layer.CONSENSUS,
 )
 
 _WRITES = frozenset({"Create", "SetData", "Delete"})

@@ -13,7 +13,8 @@ in the whole history.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.suite.layers import Layer, layer_of
+from fencepost.checkers.core.rule import Layer
+from fencepost.checkers.suite.layers import layer_of
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.suite.layers import Layer, layer_of
+from fencepost.checkers.core.rule import Layer
+from fencepost.checkers.suite.layers import layer_of
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.sentences import fenced_requests

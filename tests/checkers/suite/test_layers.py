@@ -1,8 +1,10 @@
 import pytest
 from reported import reported
 
-from fencepost.checkers.suite.layers import RULE_NAMES, Layer, layer_of
+from fencepost.checkers.core.rule import Layer
+from fencepost.checkers.suite.layers import layer_of
 from fencepost.checkers.suite.registry import CHECKERS, RULES, ZOOKEEPER_SIDE
+from fencepost.checkers.suite.user_checker import USER_CHECKER
 from fencepost.harness.results.violations.order import lowest_first
 
 
@@ -21,12 +23,12 @@ def test_the_checker_tells_rules_of_one_name_apart() -> None:
     assert layers == [Layer.CONSENSUS, Layer.REPLICATION]
 
 
-def test_a_rule_of_another_version_has_a_layer() -> None:
-    assert layer_of("Unheard", "of") is Layer.CLIENTS
+def test_a_rule_of_a_user_or_of_another_version_has_the_default_layer() -> None:
+    assert layer_of("Unheard", "of") is layer_of("EpochFencing", USER_CHECKER) is Layer.USER_RULES
 
 
-def test_every_listed_rule_exists() -> None:
-    assert {name for names in RULE_NAMES.values() for name in names} <= {rule.name for rule in RULES}
+def test_every_built_in_rule_states_its_layer() -> None:
+    assert [rule.name for rule in RULES if rule.layer is Layer.USER_RULES] == []
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,12 @@ from fake_cluster import FakeCluster, FakeZkCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.targets import TargetBindings
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.kind import Injection
+from fencepost.nemesis.kinds.process import ProcessKind
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
@@ -29,6 +34,17 @@ def test_a_session_expires_once() -> None:
     cluster.scheduler.run_until(10_000)
     assert cluster.log == [(1_000, "expire", 1)]
     assert [(event.f, event.node, event.error) for event in cluster.recorder.events] == [("expire-session", 1, None)]
+
+
+@pytest.mark.parametrize("name", [name for name, kind in KINDS.items() if isinstance(kind, ProcessKind)])
+def test_skip_reason_injects_nothing(name: str) -> None:
+    cluster = FakeZkCluster()
+    injection = Injection(
+        cluster, 0, Fault(name, duration_us=5_000, delay_us=70), Stream(1, "fault"), TargetBindings(), {}
+    )
+    injection.node, cluster.last_copy_on = cluster.brokers[0], lambda *_: None
+    KINDS[name].skip_reason(injection)
+    assert (cluster.log, cluster.recorder.events) == ([], [])
 
 
 def test_a_slow_controller_is_quick_again_at_the_end() -> None:

@@ -21,7 +21,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from fencepost.checkers.suite.layers import Layer, layer_of
+from fencepost.checkers.core.rule import Layer
+from fencepost.checkers.suite.layers import layer_of
 from fencepost.harness.results.analysis.causes.candidates import Candidates, notable
 from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmatched
