@@ -73,6 +73,7 @@ class AnomalyReport:
     impossible_models: the consistency models that the anomalies rule out, weaker models first.
     weakest_impossible: the weakest of these. The others are ruled out because they imply one of them.
     evidence: what was checked, what was left out, and why the verdict cannot be `valid`.
+    engine: `compiled` if the C kernel for weak isolation levels has decided.
     """
 
     verdict: Verdict
@@ -82,6 +83,7 @@ class AnomalyReport:
     impossible_models: list[str] = field(default_factory=list)
     weakest_impossible: list[str] = field(default_factory=list)
     evidence: Evidence = field(default_factory=Evidence)
+    engine: str = "inference"
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)

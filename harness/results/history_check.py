@@ -15,6 +15,8 @@ from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.operation import Model
 from fencepost.harness.results.checking.check import run_check
 from fencepost.harness.results.checking.models import level_option, model_name
+from fencepost.harness.results.checking.outcome import NO_ENGINE, CheckSummary
+from fencepost.harness.results.checking.outcome_json import outcome_to_data
 from fencepost.harness.results.checking.own_models import own_model
 from fencepost.harness.results.checking.request import CheckRequest
 from fencepost.harness.runtime import budget
@@ -45,10 +47,11 @@ class HistoryResult:
     data: dict[str, Any]
     #: For a recording: the result of the search alone, which knows nothing of the gaps.
     _analysis: Analysis | None = field(default=None, repr=False, compare=False)
+    _summary: CheckSummary = field(default_factory=CheckSummary, repr=False, compare=False)
 
     def words(self) -> str:
         """Return the reason for the verdict, followed by the notes."""
-        return "\n".join(dict.fromkeys([*self.data["words"].splitlines(), *map(printable, self.data["notes"])]))
+        return "\n".join(dict.fromkeys([*self._summary.words.splitlines(), *map(printable, self._summary.notes)]))
 
     def __bool__(self) -> bool:
         """Only a valid history is true, so that `assert check_history(...)` cannot pass by mistake."""
@@ -120,26 +123,28 @@ def check_history(
         outcome = run_check(
             request, budget.WallBudget(None if timeout_s is None else as_seconds(timeout_s), memory_bytes), watch
         )
-        data = outcome.data
-        data["elapsed_s"] = round(time.monotonic() - started_s, 3)
-        if report is not None and data["engine"] == "none":
-            data["notes"].append("no report was written, because the check did not finish")
+        summary = outcome.summary
+        summary.elapsed_s = round(time.monotonic() - started_s, 3)
+        if report is not None and summary.engine == NO_ENGINE:
+            summary.notes.append("no report was written, because the check did not finish")
         elif report is not None:
             watch.begin(f"writing the report of {request.name}", limit_s=math.inf)
             history_report.write_history_report(Path(report), request, outcome)
     finally:
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
-    data["verdict"] = verdict_word(data["verdict"])
+    verdict = verdict_word(outcome.verdict)
+    data = outcome_to_data(outcome) | {"verdict": verdict}
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
-    return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data, analysis)
+    return HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
 
 
 class _AnomalyAnalysis(Analysis):
     """The result of an anomaly model, for the callers of `Recording.check`."""
 
     def __init__(self, result: HistoryResult) -> None:
-        super().__init__(result.verdict, result.data["operations"], AnalysisDetails([], [], 0, result.data["engine"]))
+        summary = summary_of(result)
+        super().__init__(result.verdict, summary.operations, AnalysisDetails([], [], 0, summary.engine))
         self._result = result
 
     def words(self) -> str:
@@ -147,6 +152,11 @@ class _AnomalyAnalysis(Analysis):
 
     def to_json(self) -> dict[str, Any]:
         return self._result.data
+
+
+def summary_of(result: HistoryResult) -> CheckSummary:
+    """Return what is printed about a check."""
+    return result._summary
 
 
 def analysis_of(result: HistoryResult) -> Analysis:

@@ -51,12 +51,10 @@ class IsolationReport(AnomalyReport):
 
     incomplete: level -> what its check does not look for, for each requested level that was not decided.
     levels: those that were asked for.
-    engine: `compiled` if the kernel of `columns` has decided them.
     """
 
     incomplete: dict[str, str] = field(default_factory=dict)
     levels: tuple[str, ...] = ()
-    engine: str = "inference"
 
     def _conclusion(self) -> list[str]:
         if broken := [level for level in self.levels if forbidden([level]).intersection(self.kinds)]:

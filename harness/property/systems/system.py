@@ -38,7 +38,7 @@ from fencepost.harness.property.examples import defer, desire, note_tested, warn
 from fencepost.harness.property.systems.recorded_events import in_order_of_time, save_recording, time_of
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.checking.recordings import gap_of_faults
-from fencepost.harness.results.history_check import HistoryResult, analysis_of, check_history
+from fencepost.harness.results.history_check import HistoryResult, analysis_of, check_history, summary_of
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.text.escaping import printable
@@ -206,9 +206,10 @@ class Recording:
         """
         __tracebackhide__ = True
         result = self._checked(model, initial, {"explain": True} | options)
-        has_failed = result.verdict == INVALID or result.data.get("undecided")
-        if failure := result.data["words"] if has_failed else self._untested(result, model):
-            note_tested((self.system, result.data["model"]))
+        summary = summary_of(result)
+        has_failed = result.verdict == INVALID or summary.is_undecided
+        if failure := summary.words if has_failed else self._untested(result, model):
+            note_tested((self.system, summary.model))
             raise NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
         self._note_untested()
         self._has_passed = True
@@ -253,7 +254,7 @@ class Recording:
         # which every update or every fault was refused.
         made = make_model(model) if isinstance(model, str) and model in MODELS else model
         has_updates = isinstance(made, str | type) or not all(map(made.readonly, self.operations))
-        name, refusal = result.data["model"], gap_of_faults(sorted(self._nemesis, key=time_of))
+        name, refusal = summary_of(result).model, gap_of_faults(sorted(self._nemesis, key=time_of))
         for subject, gaps, counts in (
             ((self.system, name), [gap for gap in result.evidence.gaps if gap != refusal], has_updates),
             ((self.system, name, "faults"), [refusal] if refusal else [], self.disturbed),

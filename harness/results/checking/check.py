@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.budget import Budget, Exhausted, paced
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
-from fencepost.checkers.core.decision import Evidence, verdict_of
+from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
 from fencepost.harness.results.checking.doubts import disagreement, unread_values
 from fencepost.harness.results.checking.initial_values import (
@@ -40,7 +40,7 @@ from fencepost.harness.results.checking.models import (
     needs_real_time,
 )
 from fencepost.harness.results.checking.objects import check_object
-from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
+from fencepost.harness.results.checking.outcome import CheckOutcome, CheckSummary, gc_disabled
 from fencepost.harness.results.checking.own_models import as_users_code
 from fencepost.harness.results.checking.questions import Questions
 from fencepost.harness.results.checking.recordings import gap_of_answers, gap_of_faults
@@ -98,9 +98,8 @@ class _ReportingBudget:
 
 
 def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> CheckOutcome:
-    """Check the history and return the outcome, whose `data` is the report as JSON data.
+    """Check the history and return the outcome.
 
-    That has `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and fields specific to the model.
     Raises InputError or HistoryError if the request or the history cannot be used.
     """
     request, negative_answers = without_answers_option(request)
@@ -117,17 +116,7 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         is_raw=isinstance(request.reader, VerbatimReader) and request.reader.is_raw,
     )
     reading = new_reading()
-    outcome = CheckOutcome(
-        {
-            "model": request.model if request.own is None else str(request.own.name),
-            "history": request.name,
-            "operations": 0,
-            "engine": "none",
-            "violations": [],
-            "words": "",
-            "notes": [],
-        }
-    )
+    outcome = CheckOutcome(CheckSummary(request.model if request.own is None else str(request.own.name), request.name))
     ended = ""
     try:
         if not _check_in_columns(request, options, reading, watched, watch, outcome):
@@ -154,36 +143,32 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
             f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
             "please report it)"
         )
-    outcome.data = _report(reading, outcome, ended)
+    _conclude(reading, outcome, ended)
     return outcome
 
 
-def _report(reading: ReadContext, outcome: CheckOutcome, ended: str) -> dict[str, Any]:
-    """Combine the evidence of reading and checking into the verdict. `words` is the main text, and `notes` follow it.
+def _conclude(reading: ReadContext, outcome: CheckOutcome, ended: str) -> None:
+    """Combine the evidence of reading and checking into the outcome's claim, and complete its words and notes.
 
     ended: why the check ended early; empty if it finished.
     """
+    summary = outcome.summary
     if ended and outcome.violated:
-        outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
+        summary.words = "a violation was found, but the check ended before it could be explained"
     if ended:
         outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
     evidence = Evidence.combined([Evidence({}, dict(reading.left_out), list(reading.gaps)), outcome.evidence])
-    data = outcome.data
     # `reasons` is the gaps, or that nothing was checked. The latter does not matter once a violation is found.
     reasons = evidence.gaps if outcome.violated else evidence.reasons
-    if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
-        data["words"] = "\n".join(map(printable, reasons))
-    printed = data["words"].splitlines()
-    notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
-    violations = max(1, len(data["violations"])) if outcome.violated else 0
-    claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, data["model"]), violations)
-    return {
-        "verdict": verdict_of([claim]),
-        **data,
-        "notes": [*dict.fromkeys(notes)],
-        "claims": [claim.to_json()],
-        "evidence": {**evidence.to_json(), "gaps": reasons},
-    }
+    has_allowed = any(anomaly.allowed is not None for anomaly in outcome.anomalies)
+    if reasons and not outcome.violated and not summary.is_undecided and not has_allowed:
+        summary.words = "\n".join(map(printable, reasons))
+    printed = summary.words.splitlines()
+    unprinted = [note for note in reasons if ended or printable(note) not in printed]
+    summary.notes = [*dict.fromkeys(unprinted + reading.notes + summary.notes)]
+    violations = max(1, outcome.violations) if outcome.violated else 0
+    outcome.claim = evidence.as_claim(ClaimId(ClaimKind.CONSISTENCY, summary.model), violations)
+    outcome.evidence = Evidence(evidence.checked, evidence.left_out, reasons)
 
 
 def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
@@ -236,7 +221,7 @@ def _check_in_columns(
         counts = check.finish()
     except NotCoveredError:
         return False
-    outcome.data["operations"], outcome.is_read = counts.transactions, True
+    outcome.summary.operations, outcome.is_read = counts.transactions, True
     reading.left_out["failed operations"] += counts.failed
     _take(check.report(), outcome)
     return True
@@ -253,7 +238,7 @@ def _check(
     with gc_disabled():
         watch.begin("reading", "lines")
         calls = _calls(request, options, reading, watch, outcome.nemesis)
-    outcome.data["operations"], outcome.is_read = len(calls), True
+    outcome.summary.operations, outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
     if request.reader is None or not isinstance(request.source, RecordedHistory):  # else it is the model's, as given
         reading.initial = initial_for(request.model, calls, request.per_key, reading)
@@ -276,18 +261,18 @@ def _check(
         """Check the history again with another meaning of its results. Raises Exhausted if undecided."""
         other, again = (
             replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
-            CheckOutcome({}),
+            CheckOutcome(),
         )
         _check_calls(replace(request, own_reader=reader), calls, options, other, budget, again)
         budget.spend(0)
-        if again.data.get("undecided") and not again.violated:
+        if again.summary.is_undecided and not again.violated:
             raise Exhausted("the memory limit")
         return again.violated
 
-    if (reading.doubts or questions) and not outcome.data.get("undecided"):
+    if (reading.doubts or questions) and not outcome.summary.is_undecided:
         # Until the other meanings agree, there is no violation to show.
         first, outcome.violated = copy(outcome), False
-        outcome.data = outcome.data | {"violations": [], "words": ""}
+        outcome.summary, outcome.is_doubted = replace(outcome.summary, words=""), True
         if (
             gap := questions.first(first.violated, is_violated)
             if questions
@@ -297,7 +282,7 @@ def _check(
         ):
             reading.gap(gap)
         else:
-            outcome.data, outcome.violated = first.data, first.violated
+            outcome.summary, outcome.violated, outcome.is_doubted = first.summary, first.violated, False
     if outcome.violated and reading.has_negative_answers:
         # That no read saw a write is no longer a doubt about the history: it may be the violation itself.
         reading.withdraw_gaps(ReadGapKind.NO_WRITE_SEEN)
@@ -424,14 +409,5 @@ def _anomalies(
 
 
 def _take(report: "AnomalyReport", outcome: CheckOutcome) -> None:
-    outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
-    data = report.to_json()
-    del data["verdict"]
-    anomalies = data.pop("anomalies")
-    outcome.data |= {
-        "engine": "inference",
-        **data,
-        "words": report.words(),
-        "violations": [anomaly for anomaly in anomalies if anomaly["allowed"] is None],
-        "allowed": [anomaly for anomaly in anomalies if anomaly["allowed"] is not None],
-    }
+    outcome.analysis, outcome.violated, outcome.evidence = report, bool(report.kinds), report.evidence
+    outcome.summary = replace(outcome.summary, engine=report.engine, words=report.words(), notes=list(report.notes))

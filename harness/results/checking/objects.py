@@ -84,14 +84,14 @@ def check_object(
             )
         analysis.counterexamples[number] = part, locator.located(counterexample)
     evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
-    data = analysis.to_json()
-    del data["verdict"]
-    outcome.data |= {
-        **data,
-        "words": analysis.explain() if request.explain else analysis.words(),
-        "operations": len(calls),
-        "judged": analysis.operations,
-    }
+    outcome.analysis = analysis
+    outcome.summary = replace(
+        outcome.summary,
+        operations=len(calls),
+        engine=analysis.engine,
+        words=analysis.explain() if request.explain else analysis.words(),
+        is_undecided=bool(analysis.undecided),
+    )
 
 
 def _check_whole(model: Model, calls: Sequence[Call]) -> None:

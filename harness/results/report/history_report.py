@@ -17,6 +17,7 @@ from itertools import accumulate
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.harness.results.checking.check import lines_as_checked
 from fencepost.harness.results.checking.outcome import CheckOutcome, gc_disabled
 from fencepost.harness.results.checking.own_models import as_users_code
@@ -55,34 +56,34 @@ def write_history_report(path: Path, request: CheckRequest, outcome: CheckOutcom
 
 
 def _anomaly_page(lines: list[HistoryOp], outcome: CheckOutcome) -> str:
-    checked = outcome.data
-    calls = pair(lines, checked["history"])
+    checked = outcome.summary
+    calls = pair(lines, checked.history)
     nemesis = [
         (line_number if line.time is None else line.time, line)
         for line_number, line in enumerate(lines)
         if line.process == NEMESIS
     ]
-    violations = checked["violations"]
-    involved = {index for violation in violations[:_SHOWN] for index in violation.get("operations", ())}
+    violations = outcome.shown_anomalies
+    involved = {index for violation in violations[:_SHOWN] for index in violation.operations}
     around = _time_of(violations[0], calls) if violations else 0
     # While the page is too large, drop the third of the calls that is furthest from the first violation.
     kept = calls
     while len(table := packed(_picture(kept, nemesis, outcome))) > MAX_BYTES and len(kept) > 1:
         nearest = sorted(kept, key=lambda call: (call.index not in involved, abs(call.clock.time(call.call) - around)))
         kept = sorted(nearest[: len(kept) * 2 // 3], key=lambda call: call.call)
-    name = Path(checked["history"]).name
-    notes = [*checked["notes"]]
+    name = Path(checked.history).name
+    notes = [*checked.notes]
     if len(kept) < len(calls):
         notes.append("The history is long: only the operations around the first violation are shown.")
-    facts = f"{name} · checked against {checked['model']} · {count(checked['operations'], 'operation')}"
-    title = f"{name}: {checked['model']}"
+    facts = f"{name} · checked against {checked.model} · {count(checked.operations, 'operation')}"
+    title = f"{name}: {checked.model}"
     pictures = [{"name": "History", "packed": table, "facts": facts, "notes": notes}]
-    data = {"title": title, "verdict": checked["verdict"], "pictures": pictures}
+    data = {"title": title, "verdict": outcome.verdict, "pictures": pictures}
     return page(f"{title} - Fencepost", data)
 
 
-def _time_of(violation: dict[str, Any], calls: Sequence[Call]) -> int:
-    involved = set(violation["operations"])
+def _time_of(violation: Anomaly, calls: Sequence[Call]) -> int:
+    involved = set(violation.operations)
     return max((call.clock.time(call.call) for call in calls if call.index in involved), default=0)
 
 
@@ -104,7 +105,7 @@ def _picture(calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], ou
         "operations": [
             [str(call.process), table.invoked[number], table.completed.get(number)] for number, call in enumerate(calls)
         ],
-        "violations": [_violation(violation, table) for violation in outcome.data["violations"][:_SHOWN]],
+        "violations": [_violation(violation, table) for violation in outcome.shown_anomalies[:_SHOWN]],
     }
 
 
@@ -204,17 +205,17 @@ class _Rows:
         return {"reason": reason, "positions": positions, "points": points, "closed": closed}
 
 
-def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
+def _violation(violation: Anomaly, table: _Rows) -> dict[str, Any]:
     own = _anomaly(violation, table)
     marked = own["events"]
     return {**own, "time_us": table.events[marked[0]].time if marked else 0, "node": None, "key": None}
 
 
-def _anomaly(anomaly: dict[str, Any], table: _Rows) -> dict[str, Any]:
-    involved = [call for call in map(table.at, anomaly["operations"]) if call is not None]
+def _anomaly(anomaly: Anomaly, table: _Rows) -> dict[str, Any]:
+    involved = [call for call in map(table.at, anomaly.operations) if call is not None]
     return {
-        "rule": anomaly["kind"],
-        "message": anomaly["message"],
+        "rule": anomaly.kind,
+        "message": anomaly.message,
         "means": None,
         "events": [table.invoked[involved[-1]]] if involved else [],
         "orders": _orders_of_anomaly(anomaly, table),
@@ -224,18 +225,18 @@ def _anomaly(anomaly: dict[str, Any], table: _Rows) -> dict[str, Any]:
     }
 
 
-def _orders_of_anomaly(anomaly: dict[str, Any], table: _Rows) -> list[dict[str, Any]]:
+def _orders_of_anomaly(anomaly: Anomaly, table: _Rows) -> list[dict[str, Any]]:
     """Return the cycle of an anomaly, or one cycle for each case of a proof."""
 
     def cycle(steps: list[dict[str, Any]], reason: str) -> dict[str, Any]:
         return table.order([table.at(step["from"]) for step in steps], reason, closed=True)
 
-    data = anomaly["data"]
+    data = anomaly.data
     if "cases" in data:
         return [cycle(case["steps"], f"Case {number}") for number, case in enumerate(data["cases"][:_ORDERS], 1)]
     if "write_orders" in data:
         return [cycle(data["steps"], "")]
-    return [table.order(map(table.at, anomaly["operations"]), "", closed="steps" in data)]
+    return [table.order(map(table.at, anomaly.operations), "", closed="steps" in data)]
 
 
 def _step(table: _Rows, call: int) -> dict[str, Any]:

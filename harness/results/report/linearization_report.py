@@ -80,7 +80,7 @@ _Member = tuple[Call, Operation | None]
 
 def linearization_page(searched: SearchedHistory, outcome: CheckOutcome) -> str:
     """Return the HTML of the report."""
-    checked, time = outcome.data, searched.time
+    checked, time = outcome.summary, searched.time
     parts = _parts(searched)
     shown = _within_limit(parts, searched)
     fault_moments = {
@@ -102,14 +102,14 @@ def linearization_page(searched: SearchedHistory, outcome: CheckOutcome) -> str:
     ]
     writer = _KeyWriter(searched, ranks, shows_violations=outcome.violated)
     keys = [writer.key(part, parts[part], members) for part, members in shown.items()]
-    notes = list(dict.fromkeys([*checked["evidence"]["gaps"], *checked["notes"]]))
+    notes = list(dict.fromkeys([*outcome.evidence.gaps, *checked.notes]))
     if len(searched.calls) > MAX_OPERATIONS:
         notes.append(f"the history is long: only {MAX_OPERATIONS:,} operations are shown, those at violations first")
-    name = Path(checked["history"]).name
+    name = Path(checked.history).name
     heading = {
-        "title": f"{name}: {checked['model']}",
-        "verdict": checked["verdict"],
-        "facts": f"{count(checked['operations'], 'operation')} · {count(len(parts), 'key')}",
+        "title": f"{name}: {checked.model}",
+        "verdict": outcome.verdict,
+        "facts": f"{count(checked.operations, 'operation')} · {count(len(parts), 'key')}",
         "notes": notes,
         "has_lines": has_lines(searched.calls) and not outcome.is_recording,
         "has_indexes": searched.has_indexes or not has_lines(searched.calls),

@@ -3,7 +3,7 @@
 import json
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
@@ -23,6 +23,9 @@ from fencepost.harness.run_options.given import VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.foreign.names import mapping_of
+
+if TYPE_CHECKING:
+    from fencepost.harness.results.history_check import HistoryResult
 
 _LEVEL = Name("level", completion.levels, "serializable")
 _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
@@ -146,6 +149,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
 def _check_against_model(history: Path, model: str, options: CheckOptions) -> int:
     from fencepost.harness.cli.commands.check import output as check_output
     from fencepost.harness.results import history_check
+    from fencepost.harness.results.checking.outcome import NO_ENGINE
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.results import print_json
 
@@ -153,7 +157,7 @@ def _check_against_model(history: Path, model: str, options: CheckOptions) -> in
     functions = mapping_of("--function", options.function)
     timeout_s = history_check.TIMEOUT_S if options.timeout is None else options.timeout / 1_000_000
     with ProgressDisplay(limit_s=timeout_s, on_start=lambda: _remove_junit(options.junit)) as watch:
-        data = history_check.check_history(
+        result = history_check.check_history(
             history,
             model,
             format=options.format,
@@ -171,16 +175,17 @@ def _check_against_model(history: Path, model: str, options: CheckOptions) -> in
             report=options.report,
             orders=options.as_json,
             memory_bytes=history_check.MEMORY_BYTES if options.memory is None else options.memory,
-        ).data
+        )
+    summary = history_check.summary_of(result)
     if options.as_json:
-        print_json(data)
+        print_json(result.data)
     else:
-        check_output.print_result(data, options.explain)
-    if options.report is not None and data["engine"] != "none" and not options.as_json:
+        check_output.print_result(result, options.explain)
+    if options.report is not None and summary.engine != NO_ENGINE and not options.as_json:
         say(f"report   {options.report}")
     if options.junit is not None:
-        _write_junit(options.junit, history, data)
-    return EXIT_CODES[data["verdict"]]
+        _write_junit(options.junit, history, result)
+    return EXIT_CODES[result.verdict]
 
 
 def _remove_junit(junit: Path | None) -> None:
@@ -190,15 +195,14 @@ def _remove_junit(junit: Path | None) -> None:
         remove_junit(junit)
 
 
-def _write_junit(junit: Path, history: Path, data: dict[str, Any]) -> None:
+def _write_junit(junit: Path, history: Path, result: "HistoryResult") -> None:
+    from fencepost.harness.results.history_check import summary_of
     from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 
-    lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
-    write_junit(
-        junit,
-        "check",
-        lambda: [JunitCase(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
-    )
+    summary = summary_of(result)
+    lines = (*(summary.words.splitlines() or result.evidence.gaps), *summary.notes, f"replay: {typed_command()}")
+    case = JunitCase(str(history), result.verdict, lines[0], lines, summary.elapsed_s, tuple(summary.notes))
+    write_junit(junit, "check", lambda: [case])
 
 
 def _initial(text: str | None) -> Any:

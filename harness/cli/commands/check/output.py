@@ -1,12 +1,8 @@
-"""Prints the result of `fencepost check --model`, and the list of models.
-
-That command checks a recorded history against a model, such as a register. Its result arrives as the dict that `--json`
-prints. `words` in it is the explanation as text: each finding is a line, followed by indented lines with its proof.
-"""
+"""Prints the result of `fencepost check --model`, and the list of models."""
 
 from collections.abc import Iterable
-from typing import Any
 
+from fencepost.harness.results.history_check import HistoryResult, summary_of
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS, MAX_SHOWN, print_json
 from fencepost.histories.text.escaping import printable
@@ -29,30 +25,29 @@ def print_models(models: Iterable[tuple[str, str]], as_json: bool) -> None:
         page.line((name.ljust(width), "bold"), f"  {description}", hang=width + 2)
 
 
-def print_result(data: dict[str, Any], explain: bool) -> None:
+def print_result(result: HistoryResult, explain: bool) -> None:
     """Print the verdict and its reasons. Without `explain`, print only the first findings."""
-    page = Printer()
-    number = len(data["violations"])
+    page, summary, number = Printer(), summary_of(result), len(result.violations)
     violations = f"  {count(number, 'violation')}" if number else ""
-    page.line((data["verdict"].upper(), COLOURS[data["verdict"]]), violations)
-    lines = [line for line in data["words"].splitlines() if line not in map(printable, data["notes"])]
+    page.line((result.verdict.upper(), COLOURS[result.verdict]), violations)
+    lines = [line for line in summary.words.splitlines() if line not in map(printable, summary.notes)]
     shown = lines if explain else _first_findings(lines)
     for line in shown:
         page.line(f"  {line}")
     if len(shown) < len(lines):
         page.line(f"  and {count(len(lines) - len(shown), 'more line')}: --explain prints all, --json gives it as data")
-    page.listed("note", data["notes"], 2, "yellow")
+    page.listed("note", summary.notes, 2, "yellow")
     page.listed(
         "history",
         [
-            f"{data['history']}: {count(data['operations'], 'operation')}, model {data['model']}, "
-            f"engine {data['engine']}, {data['elapsed_s']:.3f} s"
+            f"{summary.history}: {count(summary.operations, 'operation')}, model {summary.model}, "
+            f"engine {summary.engine}, {summary.elapsed_s:.3f} s"
         ],
         2,
     )
-    evidence = data["evidence"]
-    left_out = f"; left out: {_counts(evidence['left_out'])}" if evidence["left_out"] else ""
-    page.listed("checked", [(_counts(evidence["checked"]) or "nothing") + left_out], 2)
+    evidence = result.evidence
+    left_out = f"; left out: {_counts(evidence.left_out)}" if evidence.left_out else ""
+    page.listed("checked", [(_counts(evidence.checked) or "nothing") + left_out], 2)
 
 
 def _first_findings(lines: list[str]) -> list[str]:

@@ -14,6 +14,7 @@ from fencepost.checkers.core.budget import Exhausted, WorkBudget
 from fencepost.checkers.linearizability import compiled
 from fencepost.harness.results.checking.check import run_check
 from fencepost.harness.results.checking.models import model_descriptions
+from fencepost.harness.results.checking.outcome_json import outcome_to_data
 from fencepost.harness.results.checking.request import CheckRequest
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.budget import WallBudget, resident_bytes
@@ -237,7 +238,7 @@ def test_per_key_takes_the_key_out_of_the_value(fencepost: Command, tmp_path: Pa
 
 def test_a_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch, history: Path) -> None:
     history.write_text(GOOD * 1000)
-    data = run_check(CheckRequest(history, "register"), WallBudget(0.0)).data
+    data = outcome_to_data(run_check(CheckRequest(history, "register"), WallBudget(0.0)))
     assert (data["verdict"], data["violations"]) == ("unknown", [])
     assert "the time limit of 0 s" in " ".join(data["notes"])
 

@@ -89,8 +89,8 @@ def test_a_limit_ends_the_kernel_and_it_reports_progress(tmp_path: Path) -> None
     watch, reported = ProgressListener(), []
     watch.begin, watch.at = lambda *_: reported.clear(), reported.append
     request = CheckRequest(path, "rw-register", engine="compiled", options=("consistency_models=causal",))
-    data = check.run_check(request, WorkBudget(500_000), watch).data
-    assert (data["verdict"], data["engine"], len(reported) > 1) == ("unknown", "compiled", True)
+    outcome = check.run_check(request, WorkBudget(500_000), watch)
+    assert (outcome.verdict, outcome.summary.engine, len(reported) > 1) == ("unknown", "compiled", True)
 
 
 def test_a_signal_ends_the_kernel() -> None:
