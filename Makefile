@@ -4,6 +4,8 @@ BIN := $(VENV)/bin
 SEEDS ?= 15
 SEQUENCES ?= 500
 SOAK_SEEDS ?= 12
+# The first seed of `make soak`. Without it, the soak continues after the seeds in its log.
+SOAK_SEED ?=
 SOAK_EXAMPLES ?= 300
 PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rfEs
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
@@ -83,7 +85,8 @@ soak-tests: $(VENV)/.installed-dev $(BIN)/uv
 
 soak-seeds: $(VENV)/.installed-dev
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
-	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --runs $$((($(SOAK_SEEDS) + 2) / 3)) || exit 1; \
+	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --runs $$((($(SOAK_SEEDS) + 2) / 3)) \
+	    $(if $(SOAK_SEED),--seed $(SOAK_SEED)) || exit 1; \
 	done; done
 
 bench: $(VENV)/.installed-dev

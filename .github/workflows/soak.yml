@@ -25,6 +25,8 @@ jobs:
       - run: .ci/run soak
         env:
           PYTHON: python3.11
+          # A fresh checkout has no log of earlier seeds, so each run of the workflow gets its own million.
+          SOAK_SEED: ${{ github.run_number }}000000
           FENCEPOST_REQUIRE: chromium go java kafka maven mysql namespaces postgresql redis zookeeper
       - name: Keep the failing runs
         if: failure()

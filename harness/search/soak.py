@@ -5,7 +5,7 @@ The log has one JSON line for each batch of seeds, with the fields `commit`, `mo
 `duration_us` (how long faults are injected; 30 s if absent). This is format 1. A later format will have a `format`
 field, and unknown fields are ignored.
 
-A soak continues after the highest seed of its mode in the log, so it always tries new seeds. A batch that was
+Without --seed, a soak continues after the highest seed of its mode in the log, so it tries new seeds. A batch that was
 interrupted, or whose line is incomplete, is run again.
 """
 
@@ -169,9 +169,17 @@ _TYPES = {
 }
 
 
-def next_seed(ledger: Ledger, mode: Mode) -> int:
-    """Return the seed after the highest that was run in that mode."""
-    return max((batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
+def next_seed(ledger: Ledger, mode: Mode, first: int | None = None) -> int:
+    """Return the seed after the highest that was run in that mode.
+
+    first: return this seed instead, or the next one that the log lacks.
+    """
+    batches = sorted((batch.first, batch.first + batch.seeds) for batch in ledger.batches if batch.mode == mode)
+    if first is None:
+        return max((end for _, end in batches), default=FIRST_SEED)
+    for begin, end in batches:
+        first = end if begin <= first < end else first
+    return first
 
 
 def soak(

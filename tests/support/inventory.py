@@ -52,6 +52,7 @@ MODULES: dict[str, tuple[str, ...]] = {
     "fencepost.histories.pairing": ("pair",),
     "fencepost.checkers.core.claims": ("ClaimKind",),
     "fencepost.checkers.core.routing": ("handles",),
+    "fencepost.checkers.core.rule": ("Layer",),
     "fencepost.checkers.kafka.deadlines": ("Deadline", "DeadlineChecker", "timed_rule"),
     "fencepost.harness.wire.broker.api": ("api",),
     "fencepost.harness.wire.broker.call": ("Call",),

@@ -20,6 +20,7 @@ from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
+from fencepost.harness.results.terminal.own_failure import add_own_failure
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
@@ -70,6 +71,7 @@ def print_run(
     setup: Screen | None = None,
     effects: Sequence[FaultEffect] | None = None,
     figures: Mapping[str, Sequence[str]] | None = None,
+    is_generated: bool = False,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
@@ -77,6 +79,7 @@ def print_run(
     setup: has the rows about a real cluster.
     effects: if the user has written the faults, what they did.
     figures: further lines about a real cluster, by label.
+    is_generated: the user has added nothing to the run.
     """
     screen, verdict = Screen(verbose=verbose), report.verdict
     add_verdict(screen, report)
@@ -95,6 +98,8 @@ def print_run(
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, figures or {})
     add_commands(screen, report.replay or "", report.run_directory, bool(report.violations))
+    if is_generated and verdict == "invalid":
+        add_own_failure(screen, report.run_directory)
     guarantees.add_rule_table(screen, result.claims)
     screen.show()
 

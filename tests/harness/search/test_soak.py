@@ -44,6 +44,13 @@ def test_a_later_soak_continues_after_the_last_seed(session):
     assert soaks.next_seed(soaks.read_ledger(session.ledger), "kraft") == 6
 
 
+@pytest.mark.parametrize(("first", "begins"), [(0, 0), (1, 4), (3, 4), (4, 4), (900, 900)])
+def test_a_soak_with_a_seed_skips_only_the_logged_seeds_from_there(session, first, begins):
+    session(3)
+    assert soaks.next_seed(soaks.read_ledger(session.ledger), "kraft", first) == begins
+    assert soaks.next_seed(soaks.read_ledger(session.ledger), "zk", first) == first
+
+
 def test_verdicts_are_summed_by_mode_commit_and_duration(session):
     session(8)
     batches = soaks.read_ledger(session.ledger).batches

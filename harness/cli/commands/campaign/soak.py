@@ -12,7 +12,7 @@ from fencepost.harness.cli.options import (
     declared,
     pools,
 )
-from fencepost.harness.cli.values import PATH
+from fencepost.harness.cli.values import PATH, IntRange
 from fencepost.harness.run_options.given import ModelOptions, VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES
@@ -27,6 +27,7 @@ class SoakOptions(VerdictOptions, ModelOptions):
     kafka_version: str | None = None
     workload_kind: str = ""
     runs: int
+    first: int | None = None
     duration: int
     jobs: int
     dask: str | None = None
@@ -40,6 +41,11 @@ class SoakOptions(VerdictOptions, ModelOptions):
 )
 @declared(shared.MODE.here(default="kraft"), shared.KAFKA_VERSION, shared.SIMULATED_WORKLOAD, shared.PLUGIN)
 @shared.RUNS.here(default=2000)
+@Option(
+    "--seed first",
+    IntRange(0, 7),
+    "Start at this seed, or at the next one that the log lacks. Every new log starts at the same seed otherwise.",
+)
 @declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option(
     "--log --ledger ledger",
@@ -83,7 +89,7 @@ def soak(options: SoakOptions) -> int:
     check_spec(spec, "options")
     config = CampaignConfig(
         SimulatedSeeds(spec),
-        soaks.next_seed(known, options.mode),
+        soaks.next_seed(known, options.mode, options.first),
         options.runs,
         options.jobs,
         options.store,

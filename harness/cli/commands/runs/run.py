@@ -57,6 +57,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
+    from fencepost.harness.results.terminal.own_failure import is_all_generated
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
@@ -87,7 +88,10 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
         output.print_json(report_to_data(report) | own)
     else:
         shown = effects if run_options.has_written_faults else None
-        output.print_run(result, report, options.verbose, cluster, run_options.caveats, effects=shown)
+        is_generated = is_all_generated(spec, cluster)
+        output.print_run(
+            result, report, options.verbose, cluster, run_options.caveats, effects=shown, is_generated=is_generated
+        )
     output.warn_unstored([report.unstored])
     notes = run_options.all_notes(cluster)
     write_junit(options.junit, "run", lambda: [case_of(spec.name, report, replay, time.monotonic() - started, notes)])
