@@ -75,6 +75,10 @@ class SystemUnderTest(ABC):
         """Return the case of a seed. A subject that leaves the round of seeds to this class must override it."""
         raise NotImplementedError
 
+    def schedule_of(self, outcome: SeedOutcome) -> str | None:
+        """Return the name of a seed's schedule, if the seeds take turns at several."""
+        return None
+
     def options(self) -> dict[str, Any]:
         """Return how the subject chooses its cases, as fields of the campaign's summary."""
         return {"guided": False}

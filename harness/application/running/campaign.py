@@ -92,6 +92,10 @@ class ApplicationSubject(SystemUnderTest):
         missing = len(self.schedules) - runs
         return f"{missing} of the {len(self.schedules)} schedules were not run; give more runs" if missing > 0 else None
 
+    def schedule_of(self, outcome: SeedOutcome) -> str | None:
+        summary = RunSummary.of(outcome) if self.about.draw_from is None else None
+        return None if summary is None else summary.schedule
+
     def advice(self, kinds: Sequence[str]) -> str:
         """Say what to do about these kinds of fault, which were asked for and never happened."""
         needs = [f"{kind} needs {_NEEDS[kind]}" for kind in kinds if kind in _NEEDS]

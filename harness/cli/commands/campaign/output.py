@@ -328,10 +328,9 @@ def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int
     """Return "seeds 3, 8 and 9". A seed of an application has its scenario: "seed 2 (zombie)"."""
     if outcomes[0].case is not None:
         return outcomes[0].name + (f" and {total - 1:,} more" if total > 1 else "")
-    has_schedules = campaign.config.subject.about.draw_from is None
     seeds = [
-        f"{outcome.seed} ({outcome.extra['schedule']})"
-        if has_schedules and "schedule" in outcome.extra
+        f"{outcome.seed} ({schedule})"
+        if (schedule := campaign.config.subject.schedule_of(outcome))
         else f"{outcome.seed}{' (a branch)' if outcome.branches.failed else ''}"
         for outcome in outcomes[:MAX_SEEDS]
     ]
