@@ -41,12 +41,19 @@ class SkippedChecks(NamedTuple):
     number: int
 
 
+class RealServers(NamedTuple):
+    """What is known of the servers of `fencepost real`. The field names are those of `judged` in the JSON output."""
+
+    release: str | None
+    times_divided_by: int = 1
+
+
 class RunFacts(NamedTuple):
     """What is known of a run beside its history. A history that is only checked again has none.
 
     fenced: a sentence for each request that was refused as stale.
     not_modelled: the user's settings that are not simulated.
-    cluster: None if an earlier release did not store it.
+    cluster: None if an earlier release did not store it, or if the run has `servers` instead.
     """
 
     bugs: Sequence[str]
@@ -58,6 +65,7 @@ class RunFacts(NamedTuple):
     virtual_us: int
     kernel_events: int
     cluster: ClusterUnderTest | None
+    servers: RealServers | None = None
 
 
 class StoredAt(NamedTuple):

@@ -19,7 +19,14 @@ from fencepost.harness.results.analysis.skips import SkippedFault
 from fencepost.harness.results.runs.application_facts import ApplicationFacts, Durations
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.runs.fingerprint import Writer
-from fencepost.harness.results.runs.report import CheckerSummary, RunFacts, RunReport, SkippedChecks, StoredAt
+from fencepost.harness.results.runs.report import (
+    CheckerSummary,
+    RealServers,
+    RunFacts,
+    RunReport,
+    SkippedChecks,
+    StoredAt,
+)
 from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, ReportedLoss, ReportedViolation
 from fencepost.harness.simulation.execution.crash import Crash
 from fencepost.harness.simulation.plugins.plugin import Plugin
@@ -85,7 +92,7 @@ def _run_to_data(run: RunFacts) -> dict[str, Any]:
         "not_modelled": list(run.not_modelled),
         "virtual_us": run.virtual_us,
         "kernel_events": run.kernel_events,
-        "judged": run.cluster and run.cluster.to_data(),
+        "judged": run.servers._asdict() if run.servers else run.cluster and run.cluster.to_data(),
     }
 
 
@@ -188,6 +195,7 @@ def _run_facts(data: Mapping[str, Any]) -> RunFacts:
         virtual_us=_of_type(int, data.get("virtual_us")) or 0,
         kernel_events=_of_type(int, data.get("kernel_events")) or 0,
         cluster=_part(ClusterUnderTest.from_data, data.get("judged")),
+        servers=_part(lambda fields: RealServers(**fields), data.get("judged")),
     )
 
 
