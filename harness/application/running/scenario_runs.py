@@ -222,7 +222,7 @@ class ScenarioSubject(ApplicationSubject):
             cases, campaign.stopped if is_unfinished else None, self.plan.is_exact, campaign=campaign
         )
 
-    def _has_several_aims(self, results: Sequence[SeedOutcome]) -> bool:
+    def has_several_aims(self, results: Sequence[SeedOutcome] = ()) -> bool:
         """Return whether these runs show several services, groups or dependencies, which each need their own run."""
         deployment, profile = self.plan.deployment, self.reference.profile
         parts = (
@@ -251,7 +251,7 @@ class ScenarioSubject(ApplicationSubject):
             return True
         return self.plan.needs_baseline or any(
             self.seed != 1
-            or self._has_several_aims(results)
+            or self.has_several_aims(results)
             or schedule.aim.label
             or SCENARIOS[schedule.name].outlasts_timeouts
             for schedule in self.schedules

@@ -184,16 +184,22 @@ def run_without_faults(
     return Watched(run, result, Reference(profile_of(result), twin, reads, effects), time.monotonic() - began_s)
 
 
-def can_build_on(plan: ApplicationPlan, watched: Watched, schedules: Sequence[Schedule]) -> bool:
+def can_build_on(
+    plan: ApplicationPlan, watched: Watched, schedules: Sequence[Schedule], needs_work: bool = True
+) -> bool:
     """Return whether runs with faults can say anything, given the result of the run without faults.
 
     Faults need a given schedule, or a step of the application to aim at, such as a commit. And that run must be valid:
     otherwise a service may not have shown its work, and its cases would be missing. It may also be unknown only because
     the machine was busy, unless later runs compare their output with it.
+
+    needs_work: False if the cases do not follow from the work that the run has shown. It may then have left something
+        unchecked, as it does for a service that writes only when a fault happens.
     """
     result, profile = watched.result, watched.reference.profile
-    is_busy = result.verdict == "unknown" and all(gap.kind.reported == GapKind.ENVIRONMENT for gap in result.run.gaps)
-    is_enough = is_busy and not (plan.needs_baseline or result.is_interrupted)
+    harmless = (GapKind.ENVIRONMENT,) if needs_work else (GapKind.ENVIRONMENT, GapKind.NOT_CHECKED)
+    is_harmless = result.verdict == "unknown" and all(gap.kind.reported in harmless for gap in result.run.gaps)
+    is_enough = is_harmless and not (plan.needs_baseline or result.is_interrupted)
     return bool(schedules or (profile and profile.points)) and (result.verdict == "valid" or is_enough)
 
 

@@ -30,16 +30,20 @@ def test_exec_is_valid_only_if_every_applicable_case_has_passed(result: ExecResu
 
 
 @pytest.mark.parametrize(
-    ("kind", "needs_baseline", "is_interrupted", "expected"),
+    ("kind", "needs_baseline", "is_interrupted", "needs_work", "expected"),
     [
-        (GapKind.LATE_CLUSTER, False, False, True),
-        (GapKind.LATE_CLUSTER, True, False, False),
-        (GapKind.LATE_CLUSTER, False, True, False),
-        (GapKind.NOT_CHECKED, False, False, False),
+        (GapKind.LATE_CLUSTER, False, False, True, True),
+        (GapKind.LATE_CLUSTER, True, False, True, False),
+        (GapKind.LATE_CLUSTER, False, True, True, False),
+        (GapKind.NOT_CHECKED, False, False, True, False),
+        (GapKind.NOT_CHECKED, False, False, False, True),
+        (GapKind.NOT_CHECKED, True, False, False, False),
+        (GapKind.COMMAND_FAILED, False, False, False, False),
+        (GapKind.UNFINISHED, False, False, False, False),
     ],
 )
-def test_cases_follow_an_unknown_reference_run_only_if_the_machine_was_busy(
-    kind: GapKind, needs_baseline: bool, is_interrupted: bool, expected: bool
+def test_cases_follow_an_unknown_reference_run_only_if_they_do_not_depend_on_what_it_lacks(
+    kind: GapKind, needs_baseline: bool, is_interrupted: bool, needs_work: bool, expected: bool
 ) -> None:
     run = SimpleNamespace(gaps=[Gap(kind, "why")])
     result = SimpleNamespace(verdict="unknown", run=run, is_interrupted=is_interrupted)
@@ -47,4 +51,4 @@ def test_cases_follow_an_unknown_reference_run_only_if_the_machine_was_busy(
         SimpleNamespace(result=result, reference=Reference()),
         SimpleNamespace(needs_baseline=needs_baseline),
     )
-    assert can_build_on(plan, watched, [Schedule("lost-ack", ["lost-ack"])]) is expected
+    assert can_build_on(plan, watched, [Schedule("lost-ack", ["lost-ack"])], needs_work) is expected

@@ -64,6 +64,10 @@ class CaseKind(ABC, Generic[Subject, Results]):
         """Run the cases if they need no reference run. Return None if they do. Raises InputError."""
         return None
 
+    def needs_work(self, watched: Watched) -> bool:
+        """Return whether the cases follow from the work that the application has done in the reference run."""
+        return True
+
     @abstractmethod
     def subject(self, watched: Watched) -> Subject:
         """Return what yields the cases, given the reference run. Raises InputError."""
@@ -91,7 +95,7 @@ def run_and_print(kind: CaseKind[Any, Any]) -> int:
     files, showing = changed_at(), partial(progress_of_run, options, kind.is_quiet)
     with watching_footprint() if kind.measures_jobs else nullcontext() as footprint:
         watched = run_without_faults(plan, kind.reference_seed, showing, kind.is_quiet, kind.script)
-    if not can_build_on(plan, watched, kind.schedules):
+    if not can_build_on(plan, watched, kind.schedules, kind.needs_work(watched)):
         alone = ScenarioResults.of_reference(plan, never_valid(plan, watched))
         return conclude(plan, alone, scenario_writers(alone, kind.is_table), options)
     subject = kind.subject(watched)

@@ -39,6 +39,9 @@ class ScenarioKind(CaseKind[ScenarioSubject, ScenarioResults]):
         has_missed_aims = not done.interrupted and subject.needs_reference(list(done.named.values()))
         return None if has_missed_aims else subject.results(done)
 
+    def needs_work(self, watched: Watched) -> bool:
+        return self.subject(watched).has_several_aims()
+
     def subject(self, watched: Watched) -> ScenarioSubject:
         return self._subject(watched.reference)
 
