@@ -75,7 +75,7 @@ BROKERS = Option("--brokers", IntRange(1, 3), "Number of brokers.", "from your f
 KAFKA_VERSION = Option(
     "--kafka-version",
     Text("VERSION"),
-    "The release of Kafka that the cluster behaves as: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
+    "The Kafka release to simulate: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
     "4.0 or 4.1; on ZooKeeper 3.9",
 )
 QUORUM = (
@@ -110,16 +110,20 @@ ZOOKEEPER_PROPERTIES = Option("--zookeeper-properties", PATH, "A zookeeper.prope
 BUG = Option(
     "--bug bugs",
     Name("id", completion.bug_ids, "KAFKA-1211"),
-    "Switch on a known bug of the cluster (see `fencepost bugs`). `none` takes a stored run's bug or change out.",
+    "Switch on a known bug of the cluster (see `fencepost bugs`). `none` removes a stored run's bug or change.",
     multiple=True,
 )
 MODEL = (
-    Option("--as-released", FLAG, "Switch on the release's flaws that Fencepost simulates. No setting changes."),
+    Option(
+        "--as-released",
+        FLAG,
+        "Enable the release's known bugs (flaws), as far as Fencepost simulates them. Settings are not changed.",
+    ),
     Option(
         "--repaired",
         FLAG,
-        "Use the model's fixes for those flaws. This is the default, except for `run` with a written schedule and a "
-        "named release.",
+        "Simulate the release with its known flaws fixed. This is the default, except for `run` with a written "
+        "schedule and a named release.",
     ),
 )
 
@@ -217,16 +221,23 @@ def _or_all_cpus(_context: click.Context, _option: click.Parameter, jobs: int | 
 
 JOBS = Option("--jobs", IntRange(1, 4), "Number of processes.", "one for each CPU", callback=_or_all_cpus)
 DASK = Option("--dask", Text("ADDRESS|local"), "Run on this Dask scheduler. `local` starts --jobs workers on loopback.")
-RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Run N times, each time with another seed.")
+RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Run N times, each with a different seed.")
 FIRST_SEED = Option("--seed --first first", IntRange(0, 7), "The seed of the first run.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
-TIME_LIMIT = Option("--time-limit", TIME, "Start no seed after this wall-clock time. Shrinking may take further time.")
+TIME_LIMIT = Option(
+    "--time-limit", TIME, "Stop starting new runs after this wall-clock time. Shrinking may take longer."
+)
 GUIDE = Option("--guide", Choice(["coverage"]), "An earlier way to switch --branches on.", hidden=True)
 BRANCHES = Option(
-    "--branches", IntRange(0, 16), "Make N copies of each run, and inject further faults into their failovers."
+    "--branches", IntRange(0, 16), "Make N copies of each run, and inject extra faults during their failovers."
 )
 KEEP = Option("--keep", Choice(["failures", "all"]), "Which runs to store.", default="failures")
-SHRINK = Option("--shrink/--no-shrink shrinks", FLAG, "Shrink the first failure of each rule.", default=True)
+SHRINK = Option(
+    "--shrink/--no-shrink shrinks",
+    FLAG,
+    "Reduce the first failure of each rule to the faults that cause it.",
+    default=True,
+)
 BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.", default="1m")
 RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
 
@@ -288,25 +299,23 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
 PLUGIN = Option(
     "--plugin --user-rules plugins",
     PATH,
-    "Execute this Python file with your rules, changes of the model, faults or workloads; repeatable.",
+    "Execute this Python file, which defines your rules, model changes, faults or workloads; repeatable.",
     metavar="FILE",
     multiple=True,
     callback=_plugins,
 )
-STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Fail also for losses that Kafka accepts by design.")
+STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Also fail on losses that Kafka does not promise to prevent.")
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
 JUNIT = Option("--junit", PATH, "Also write the verdicts as JUnit XML.", metavar="FILE", callback=_checked_junit)
-VERBOSE = Option(
-    "--verbose", FLAG, "Print every remark, violation, loss by design, generated setting and skipped fault."
-)
+VERBOSE = Option("--verbose", FLAG, "Print every note, violation, loss by design, generated setting and skipped fault.")
 JSON = Option("--json as_json", FLAG, "Print JSON instead of text.")
 VERDICT = (STRICT, STORE, JUNIT, VERBOSE, JSON)
 
 # --- stored runs and histories ----------------------------------------------------------------------------------------
 
 RUN_DIR = click.argument("run_dir", metavar="[RUN_DIR]", type=FileOrName(completion.run_directories), required=False)
-STORE_OF_RUN = STORE.here("Without RUN_DIR, its latest run is taken.")
+STORE_OF_RUN = STORE.here("Without RUN_DIR, its latest run is used.")
 HISTORY_FORMAT = (
     Option("--format", Name("name", completion.formats, "edn"), "The history's format.", "detected"),
     Option("--field", Text("THEIRS=OURS"), "Rename a field (Payload=value) or ignore it (Id=ignore).", multiple=True),
@@ -410,8 +419,8 @@ SIMULATED_CLUSTER = (
 SIMULATED_RUN = (
     DURATION.here(unset="15s; 30s with a schedule, for a migration, and with Kafka's own timeouts"),
     FAULTS.here(
-        "A family (crash, pause, partition, delay) stands for its kinds, and an invariant (such as epoch-fencing) for "
-        "those that test it. `general` leaves out the hand-written sequences. `beyond` generates faults that no "
+        "A family (crash, pause, partition, delay) selects all its kinds, and an invariant (such as epoch-fencing) "
+        "the kinds that test it. `general` leaves out the hand-written sequences. `beyond` generates faults that no "
         "cluster survives, and checks the rules that must still hold.",
         metavar="all|general|core|beyond|KIND,...",
     ),
@@ -419,7 +428,7 @@ SIMULATED_RUN = (
         "--fault",
         Text("LINE"),
         'Inject this fault instead of random ones, such as "pause active-controller for 20s" or "kill broker 2 at 5s"; '
-        "repeatable. By default it begins once the cluster works, and lasts until the heal.",
+        "repeatable. By default, it starts when the cluster is up, and lasts until the recovery period.",
         multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),

@@ -75,12 +75,12 @@ def convert(options: ConvertOptions) -> int:
     zcat history.edn.gz | fencepost convert - --to jsonl
     fencepost convert store/kraft-7 --to perfetto -o kraft-7.json
 
-    The text has one event in each line; compare two runs with `diff`. The test repeats a simulated run, and fails as
-    that did. Shrink the run first, so that the test is short.
+    The text format has one event per line, for `diff`. The pytest format repeats a simulated run as a test. Shrink the
+    run first, so that the test is short.
 
     For EDN and JSON Lines, the input can be anything that `fencepost check` reads. Events are sorted by time, and the
-    EDN is what Knossos, Elle and Jepsen read. Of a Fencepost run, these two have only the clients' operations. Perfetto
-    (ui.perfetto.dev) and ShiViz show the whole run.
+    EDN is what Knossos, Elle and Jepsen read. For a Fencepost run, both formats contain only the client operations.
+    Perfetto (ui.perfetto.dev) and ShiViz show the whole run.
     """
     if options.output is not None:
         require_directory(options.output, "the output")

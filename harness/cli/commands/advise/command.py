@@ -104,7 +104,7 @@ class AdviseOptions(SimulationOptions):
 @Option(
     "--must-survive",
     _ROWS,
-    "For CI: exit with 1 only if one of these failures loses data. Name them as in the answer's table, such as "
+    "For CI: exit with 1 only if one of these failures loses data. Use the names in the output table, such as "
     "broker,disk.",
     multiple=True,
 )
@@ -114,35 +114,49 @@ class AdviseOptions(SimulationOptions):
     "For CI: exit with 1 if one of these failures blocks writes until it is repaired.",
     multiple=True,
 )
-@Option("--rows", _ROWS, "Simulate only these failures, and those of the gates.", "all", multiple=True)
+@Option(
+    "--rows",
+    _ROWS,
+    "Simulate only these failures, plus those in --must-survive and --must-stay-writable.",
+    "all",
+    multiple=True,
+)
 @Option("--show-input", FLAG, "Print only what was read: nodes, settings, topics and facts. Nothing is simulated.")
 @Option("--assume", _FACTS, "Assert facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--permanent", Text("topic,..."), "Topics whose records must never expire. * matches any text.", multiple=True)
 @Option(
     "--ordinary-topics --not-a-store ordinary_topics",
     Text("topic,..."),
-    "Treat these topics as ordinary ones, although their names suggest the state of a program such as Connect.",
+    "Treat these topics as ordinary ones, even if their names suggest that they hold the state of a tool such as "
+    "Connect.",
     multiple=True,
 )
 @Option("--volume-size", Text("size"), "Each broker's space for logs, such as 500Gi.", "as your files or brokers say")
 @Option("--chart-version", Text("X.Y.Z"), "The version of Bitnami's chart.", "as Chart.yaml or the image's tag says")
 @Option("--patch", FLAG, "Print the needed changes as a diff for `git apply`. No file is changed.")
-@Option("--reassignment", FLAG, "Print the JSON for kafka-reassign-partitions that existing topics need.")
+@Option(
+    "--reassignment", FLAG, "Print a kafka-reassign-partitions plan that adds the replicas which existing topics need."
+)
 @Option("--kafka-version", Text("X.Y"), "Your release of Kafka.", "as your files say, else 4.0, or 3.9 with ZooKeeper")
 @Option(
     "--planned",
     PATH,
-    "Rehearse the roll from your files to these instead. Exit with 1 if a step does harm.",
+    "Simulate a rolling update from your current files to these. Exit with 1 if a step is unsafe.",
     multiple=True,
 )
-@Option("--must-roll-back", FLAG, "With --planned: exit with 1 also if today's files cannot be restored after a step.")
+@Option("--must-roll-back", FLAG, "With --planned: also exit with 1 if a step cannot be rolled back.")
 @Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
 @Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
 @Option("--topics", IntRange(1, 100), "With --migration: number of topics.", "a tenth of the partitions")
 @shared.RUNS.here("These runs add random faults to the fixed list of failures.", default=12)
 @declared(shared.FIRST_SEED, shared.DURATION.here(default="15s"), shared.FAULTS.here(default="core"))
 @shared.BUDGET.here("0 skips it.", f"{_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs", default=None)
-@Option("--format form", Choice(["text", "markdown", "json"]), "Markdown is for a ticket.", default="text")
+@Option(
+    "--format form",
+    Choice(["text", "markdown", "json"]),
+    "The output format. Markdown is useful for tickets.",
+    default="text",
+)
 @Option("--verbose", FLAG, "Print all rows and groups of topics, the costs of changes, assumptions, stalls and flaws.")
 @shared.BOOTSTRAP_SERVER.here("Its brokers, racks, quorum, settings and topics are read; nothing is changed.")
 @declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name not in _OWN))
@@ -164,9 +178,9 @@ def advise(options: AdviseOptions) -> int:
 
     FILE is short for --cluster-file FILE.
 
-    Each kind of failure is simulated on each role, alone, in pairs and during maintenance. The answer says what to
-    change, then lists the failures, mildest first. The exit code is 1 if any row loses data, unless --must-survive or
-    --must-stay-writable names the rows that count.
+    Each kind of failure is simulated on each role, alone, in pairs and during maintenance. The output lists the
+    recommended changes, and then one row per failure, mildest first. The exit code is 1 if any row loses data, unless
+    --must-survive or --must-stay-writable names the rows that count.
     """
     from fencepost.harness.advice.planned.migration_progress import is_in_progress
     from fencepost.harness.cli.commands.advise import given_input as advise_input

@@ -51,7 +51,7 @@ _OWN = (
     shared.JOBS.here(
         "Runs in real time mostly wait.", "three for each CPU, at most 12; in virtual time, one", callback=None
     ),
-    shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="90s"),
+    shared.BUDGET.here("This includes reruns. Runs in progress are allowed to finish.", default="90s"),
 )
 _SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(own.name for own in _OWN))]
 
@@ -72,14 +72,19 @@ class ClientOptions(ApplicationOptions):
     epilog=SCENARIO_LIST,
 )
 @click.argument("words", metavar="LIBRARY | -- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
-@Option("--python", Text("PATH"), "The Python that has LIBRARY. It needs nothing else.", "Fencepost's own")
-@Option("--client-property", Text("NAME=VALUE"), "Give the library's clients this property.", multiple=True)
+@Option(
+    "--python",
+    Text("PATH"),
+    "The Python interpreter in which LIBRARY is installed. It does not need Fencepost.",
+    "Fencepost's own",
+)
+@Option("--client-property", Text("NAME=VALUE"), "Set this property on the library's clients.", multiple=True)
 @Option("--timeout", TIME, "A run is UNKNOWN if it takes longer.", default="10m")
 @Option("--role roles", Choice(["producer", "consumer", "pipeline"]), "Test only these roles.", multiple=True)
 @Option(
     "--sweep/--no-sweep sweeps",
     FLAG,
-    "First fail each request in each way, one run for each. That takes up to three quarters of a --time-limit.",
+    "First make each request fail in each way, one run per case. This uses up to three quarters of a --time-limit.",
     "yes, unless --runs, --faults, --schedule or --real-kafka is given",
 )
 @Option(
@@ -91,18 +96,18 @@ class ClientOptions(ApplicationOptions):
 @declared(ACCEPT, *_OWN, *_SHARED, *REAL_KAFKA)
 @reads(ClientOptions)
 def client(options: ClientOptions) -> int:
-    """Run a client library as an idempotent producer, a group consumer and a transactional pipeline: with each
-    failure of each request, and then under random faults. Compare what it tells its caller with the log, and
-    demand that it goes on.
+    """Run a client library as an idempotent producer, a group consumer and a transactional pipeline: first failing
+    each request in each way, then under random faults. Compare its results with the log, and check that it recovers.
 
     \b
     fencepost client aiokafka --virtual-time
     fencepost client confluent-kafka --python .venv-old/bin/python --runs 50
     fencepost client --json -- ./my-driver
 
-    LIBRARY is kafka-python, aiokafka or confluent-kafka. COMMAND is a driver for any other; see the driver protocol
-    in the manual. The first failure is repeated and shrunk; in virtual time that of each rule, and without --runs and
-    --time-limit the search ends at the third failing seed. --verbose lists every guarantee.
+    LIBRARY is kafka-python, aiokafka or confluent-kafka. For any other library, COMMAND starts a driver program; see
+    the driver protocol in the manual. The first failure is rerun and shrunk. In virtual time, this is done for each
+    rule, and the search ends at the third failing seed unless you pass --runs or --time-limit. --verbose lists every
+    guarantee.
     """
     from fencepost.harness.application.client import driver, perform, sweep
     from fencepost.harness.cli.commands.application.campaign import Extras

@@ -31,14 +31,14 @@ if TYPE_CHECKING:
 @declared(*CLUSTER)
 @reads(ApplicationOptions)
 def cluster(options: ApplicationOptions) -> int:
-    """Keep a cluster running, show its leaders and ISRs, and take faults as you type them.
+    """Keep a cluster running, show its leaders and ISRs, and inject faults as you type them.
 
     \b
     fencepost cluster --topic orders:3 --port 9092
     > kill leader orders-0 for 5s
 
-    `quit`, Ctrl-C or SIGTERM ends it, with the verdict about the clients. With --json, the first line has the
-    addresses of the brokers and of the control port, and the rest is the verdict.
+    `quit`, Ctrl-C or SIGTERM stops the cluster and prints the verdict. With --json, the first line has the addresses of
+    the brokers and of the control port, and the rest is the verdict.
     """
     import json
 

@@ -46,15 +46,15 @@ if TYPE_CHECKING:
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
     shared.SCHEDULE.here(
-        "`all` runs each scenario for applications. zombie:billing hits only that service or group.",
+        "`all` runs every application scenario. zombie:billing targets only the billing service or group.",
         type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
     ),
     Option(
         "--pipeline pipelines",
         Text("INPUT:OUTPUT"),
-        "Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have several topics, "
-        "with commas. It is empty for --input-ids, --output-ids or an HTTP feed.",
+        "Check that each INPUT record produces exactly one OUTPUT record with the same id. Separate several topics "
+        "with commas. Leave a side empty when you use --input-ids, --output-ids or an HTTP feed.",
         multiple=True,
     ),
     Option(
@@ -75,17 +75,17 @@ CLUSTER = (
     Option(
         "--dead-letters",
         Text("TOPIC"),
-        "The pipeline's dead-letter topic. An input that ends there does not count as lost.",
+        "The pipeline's dead-letter topic. Records sent there do not count as lost.",
         multiple=True,
     ),
-    Option("--allow", Text("WHAT[:TOPIC]"), f"Do not fail for these: {', '.join(ALLOWANCES)}.", multiple=True),
+    Option("--allow", Text("WHAT[:TOPIC]"), f"Tolerate these anomalies: {', '.join(ALLOWANCES)}.", multiple=True),
     Option(
         "--recover-within",
         TIME,
         "The recovery timeout: how long clients may take to work again after the faults have ended.",
         "from the clients' timeouts",
     ),
-    Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
+    Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios use 2.", default=1),
     shared.SEED.here(
         "With seed 1, a scenario hits the first commit or write, and with others a later one. Further runs use the "
         "following seeds.",
@@ -98,14 +98,19 @@ CLUSTER = (
     ),
     *shared.QUORUM,
     shared.BROKERS,
-    Option("--first-broker-id", IntRange(0, 0), "The id of the first broker. The others follow it.", default=1),
+    Option(
+        "--first-broker-id",
+        IntRange(0, 0),
+        "The id of the first broker. The others are numbered consecutively.",
+        default=1,
+    ),
     *shared.BROKER_SETTINGS,
     shared.BUG,
     Option("--tls", FLAG, "Make clients use TLS. They must trust the file in FENCEPOST_CA_FILE."),
-    Option("--client-certs", FLAG, "Use TLS, and demand the certificate in FENCEPOST_CLIENT_CERT_FILE."),
+    Option("--client-certs", FLAG, "Use TLS, and require the client certificate in FENCEPOST_CLIENT_CERT_FILE."),
     shared.USER,
-    Option("--oauth", FLAG, "Make clients log in, and take OAUTHBEARER with tokens from FENCEPOST_TOKEN_URL."),
-    Option("--token-lifetime", TIME, "How long those tokens last.", "1h; 1m in a sweep's cases of expiry"),
+    Option("--oauth", FLAG, "Require a login, and accept OAUTHBEARER tokens from FENCEPOST_TOKEN_URL."),
+    Option("--token-lifetime", TIME, "The lifetime of OAuth tokens.", "1h; 1m in a sweep's token expiry cases"),
     Option(
         "--host", Text("HOST"), "The address to listen on. Without --user, anyone may connect.", default="127.0.0.1"
     ),
@@ -131,27 +136,27 @@ CAMPAIGN = (
     Option(
         "--skip-waits/--no-skip-waits",
         FLAG,
-        "Skip the waiting for timeouts: the clock jumps whenever all programs sleep. It needs Linux.",
+        "Fast-forward the clock whenever all programs are asleep, so that timeouts pass quickly. Requires Linux.",
     ),
     Option(
         "--virtual-time",
         FLAG,
-        "Run a Python program that uses asyncio inside the simulation, so that it never waits and its failures "
-        "repeat exactly.",
+        "Run a Python program that uses asyncio inside the simulation, so that timeouts take no real time and "
+        "failures are reproducible.",
     ),
     shared.RUNS.here(help="Run N times with random faults, after one run without faults."),
     Option("--first", IntRange(0, 7), "An earlier spelling of --seed for --runs.", hidden=True),
-    shared.FAULTS.here("`all` has those that Kafka survives without loss."),
+    shared.FAULTS.here("`all` selects those that Kafka survives without loss."),
     shared.JOBS.here(
-        "Runs in real time mostly wait, so it may exceed the CPUs. They must not share files.",
+        "Real-time runs mostly wait, so this may exceed the CPU count. Parallel runs must not share files.",
         "1; in a sweep of exec, as many as fit; with --virtual-time, one for each CPU",
         callback=None,
     ),
     shared.DASK.here("It needs --virtual-time, and the application on each worker."),
     shared.UNTIL_FAILURE,
-    shared.TIME_LIMIT.here("A sweep of exec also ends the cases that are running."),
+    shared.TIME_LIMIT.here("A sweep also stops its running cases."),
     *(shared.KEEP, shared.RESUME, shared.SHRINK),
-    shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
+    shared.BUDGET.here("This includes reruns. Runs in progress are allowed to finish.", default="5m"),
 )
 campaign_options = declared(*CAMPAIGN)
 REAL_KAFKA = (
@@ -188,10 +193,10 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--init",
     FLAG,
-    "Describe your service in fencepost.toml, by watching the command or reading your Compose file.",
+    "Draft fencepost.toml by running your service without faults, or by reading your Compose file.",
 )
 @Option("--compose-file", PATH, "With --init: read this file; a later one overrides it.", multiple=True, metavar="FILE")
-@Option("--service", Text("NAME"), "With --init: test this service of Compose, with all that it needs.", multiple=True)
+@Option("--service", Text("NAME"), "With --init: test only this Compose service and its dependencies.", multiple=True)
 @Option(
     "--update",
     FLAG,
@@ -199,20 +204,24 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     "only printed.",
 )
 @Option("--sample", Text("JSON|FILE"), "With --init: a record or a request that the service accepts.")
-@Option("--producer", Text("COMMAND"), "With --init: run this producer of yours, and take its records as the input.")
+@Option("--producer", Text("COMMAND"), "With --init: run this producer, and use its records as the input.")
 @Option(
     "--allow-address",
     Text("HOST:PORT|PATH|all"),
     "With --init: let the services connect to this server outside the run.",
     multiple=True,
 )
-@Option("--url", Text("PATH|URL"), "With --init: post the sample there, such as /orders on the service's {port}.")
+@Option(
+    "--url", Text("PATH|URL"), "With --init: send the sample to this endpoint, such as /orders on the service's {port}."
+)
 @declared(*CLUSTER)
-@Option("--setup", Text("COMMAND"), "Run this shell command before each run, without faults, such as to write input.")
+@Option(
+    "--setup", Text("COMMAND"), "Run this shell command before each run, without faults, for example to write input."
+)
 @Option(
     "--expect",
     Choice(["each", "baseline", "final"]),
-    "With --pipeline: `each` demands one output for each input. `baseline` demands the same outputs as a run "
+    "With --pipeline: `each` requires one output per input. `baseline` requires the same outputs as a run "
     "without faults, and `final` the same last value for each key.",
     default="each",
 )
@@ -226,20 +235,24 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--effects-per-input",
     Text("PLACE=N"),
-    "Require N rows or records there for each input, as in table:shipments=1. A filter has 0-1.",
+    "Require N rows or records per input in this output, as in table:shipments=1. For a filter, use 0-1.",
     multiple=True,
 )
 @Option(
     "--output-ids",
     Text("COMMAND"),
-    "For output outside Kafka (--pipeline INPUT:): a command that prints the ids which were processed, one a line.",
+    "For output outside Kafka (--pipeline INPUT:): a command that prints the processed ids, one per line.",
 )
 @Option(
     "--input-ids",
     Text("COMMAND"),
-    "For input outside Kafka (--pipeline :OUTPUT): a command that prints the ids which must be sent, one a line.",
+    "For input outside Kafka (--pipeline :OUTPUT): a command that prints the ids to be sent, one per line.",
 )
-@Option("--verify", Text("COMMAND"), "Run this after recovery, with the cluster up. If it fails, the run is INVALID.")
+@Option(
+    "--verify",
+    Text("COMMAND"),
+    "Run this command after recovery, while the cluster is still up. If it fails, the run is INVALID.",
+)
 @Option("--until-caught-up", FLAG, "For services: send SIGTERM when the faults have ended and the work is done.")
 @shared.DURATION.here("The command then gets SIGTERM.", "until the command ends")
 @Option("--timeout", TIME, "A command fails if it runs for longer, unless --duration stops it.", default="10m")
@@ -255,10 +268,12 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--quick",
     FLAG,
-    "Try the likeliest errors, crashes and poison pills, and skip the waiting for timeouts. Use it on each push.",
+    "Try the likeliest errors, crashes and poison pills, without waiting for timeouts. Use it on every push.",
 )
 @Option(
-    "--sweep", FLAG, "Try all error paths: fail each request in each way, with one run for each case. Use it at night."
+    "--sweep",
+    FLAG,
+    "Test every error path: make each request fail in each possible way, one run per case. Use it nightly.",
 )
 @Option(
     "--case cases", Text("NAME"), "Sweep only these cases: a name, a part of it, or a pattern with *.", multiple=True
@@ -266,7 +281,7 @@ SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @Option(
     "--never",
     Text("INPUT[:TOPIC]"),
-    "Do not test a kind of input that your topic never has, such as tombstone, no-key, aborted or new-partition.",
+    "Skip a kind of input that your topic never contains, such as tombstone, no-key, aborted or new-partition.",
     multiple=True,
 )
 @ACCEPT
@@ -285,13 +300,14 @@ def exec_command(options: ExecOptions) -> int:
     fencepost exec --runs 50 --jobs 4 --pipeline orders:invoices -- ./app
     fencepost exec --runs 500 --virtual-time -- python app.py
 
-    Without a command it reads fencepost.toml, whose keys are the names of these options. Options override them.
+    Without a command, exec reads fencepost.toml. Its keys have the same names as these options, which override them.
 
-    The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
-    its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
-    for every scenario that applies to it. With --runs and no schedule, each seed generates its faults. A test suite
-    can inject its own over HTTP, at FENCEPOST_CONTROL_URL. With several scenarios, the command's output is shown
-    only with --verbose, or after a failure.
+    Your program receives KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in
+    FENCEPOST_RUN_DIR. Its arguments can use the placeholders {bootstrap}, {instance} and {run_dir}.
+
+    Each --schedule gets its own run, and `all` selects every scenario that applies. With several scenarios, your
+    program's output is shown only after a failure or with --verbose. Without a schedule, --runs injects random faults.
+    A test suite can inject its own faults over HTTP, at FENCEPOST_CONTROL_URL.
     """
     from fencepost.harness.cli.commands.application.config_file import file_of, options_in
 

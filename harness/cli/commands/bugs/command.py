@@ -156,7 +156,9 @@ class HuntOptions(VerdictOptions):
 )
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
 @shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
-@shared.KAFKA_VERSION.here("Bugs of modes or features that it lacks are left out.", "4.0 or 4.1; on ZooKeeper 3.9")
+@shared.KAFKA_VERSION.here(
+    "Bugs that need a mode or feature missing from that release are skipped.", "4.0 or 4.1; on ZooKeeper 3.9"
+)
 @Option("--time-limit --budget budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
 @shared.RUNS.here("If none finds the bug, give up.", "no limit")
 @shared.FIRST_SEED.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])

@@ -53,7 +53,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
 @shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
-@Option("--sweep", FLAG, "Try every single fault at every step of each failover, instead of random seeds.")
+@Option("--sweep", FLAG, "Inject each fault at each step of each failover, one per run, instead of random faults.")
 @Option(
     "--accept",
     Text("ID"),

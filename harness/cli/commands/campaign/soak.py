@@ -44,7 +44,7 @@ class SoakOptions(VerdictOptions, ModelOptions):
 @Option(
     "--seed first",
     IntRange(0, 7),
-    "Start at this seed, or at the next one that the log lacks. Every new log starts at the same seed otherwise.",
+    "Start at this seed, or at the next one that is not in the log. By default, every new log starts at the same seed.",
 )
 @declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option(

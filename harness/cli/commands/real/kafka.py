@@ -102,7 +102,7 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
     short_help="Test a Kafka cluster.",
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
-@Option("--rate", IntRange(0, 100), "Writes and reads per second, beside the random operations.", default=100)
+@Option("--rate", IntRange(0, 100), "Writes and reads per second, in addition to the random operations.", default=100)
 @declared(*shared.CLIENT_SETTINGS)
 @Option(
     "--flaw scenario",  # stored runs have it under this name

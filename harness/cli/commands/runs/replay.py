@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 RUN_APPLICATION = Option(
     "--run-application runs_application",
     FLAG,
-    "For a run in virtual time that somebody else has stored: run its command, which can do all that you can.",
+    "Allow a virtual-time run that someone else stored to execute its command, with your permissions.",
 )
 
 
@@ -54,7 +54,7 @@ class ReplayOptions(VerdictOptions):
 def replay(options: ReplayOptions) -> int:
     """Run a stored run (default: the latest) again, and give its verdict.
 
-    Exit code 0 means identical. Your program runs only after --virtual-time.
+    Exit code 0 means identical. Your program is rerun only if the run used --virtual-time.
     """
     if options.pdb and (options.interactive or options.as_json):
         raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")

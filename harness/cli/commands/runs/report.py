@@ -43,7 +43,7 @@ def report(options: ReportOptions) -> int:
     fencepost report -o failure.html
 
     It shows the rule, the violation, what led to it, and a timeline of nodes, partitions, clients and faults. The file
-    needs no network, so you can share it. For the summary of a campaign, it is the campaign's page.
+    needs no network, so you can share it. Pass a campaign's JSON summary to write its report.
     """
     from fencepost.harness.results.report.campaign.files import latest_summary, rewrite_campaign_page, summary_named_by
     from fencepost.harness.results.report.writing import check_report, stored_run, write_report

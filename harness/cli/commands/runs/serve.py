@@ -27,9 +27,14 @@ class ServeOptions(Options):
     port: int
 
 
-@click.command(short_help="Show a store in the browser: runs, verdicts, reports.")
+@click.command(short_help="Browse stored runs, with their verdicts and reports.")
 @click.argument("store", metavar="[STORE]", type=PATH, default=DEFAULT_STORE)
-@Option("--host", Text("HOST"), "The address to listen on. Whoever reaches it can read the store.", default="127.0.0.1")
+@Option(
+    "--host",
+    Text("HOST"),
+    "The address to listen on. Anyone who can reach it can read the stored runs.",
+    default="127.0.0.1",
+)
 @Option("--port", IntRange(0, 8484), "The port; 0 picks a free one.", default=8484)
 @reads(ServeOptions)
 def serve(options: ServeOptions) -> int:

@@ -40,7 +40,12 @@ class ShrinkOptions(Options):
 
 @click.command(short_help="Find the smallest run that still breaks the rule.")
 @shared.RUN_DIR
-@Option("--rule", Name("rule", completion.broken_rules, "WeakIsr"), "The rule to keep broken.", "the one explained")
+@Option(
+    "--rule",
+    Name("rule", completion.broken_rules, "WeakIsr"),
+    "The rule that the shrunk run must still break.",
+    "the one explained",
+)
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
