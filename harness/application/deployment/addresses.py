@@ -11,6 +11,7 @@ from fencepost.harness.application.processes.command import VARIABLE
 from fencepost.harness.application.processes.output_tail import secrets_of
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
+from fencepost.histories.text.secret_names import may_name_secret
 
 _ADDRESS = re.compile(
     r"(?P<before>(?:(?:jdbc:|r2dbc:)?(?P<scheme>[a-z][a-z0-9]*)[\w+.:-]*://)?(?:(?P<login>[^/?#]*)@)?)"
@@ -48,7 +49,8 @@ _DRIVER_FORMS = [
     )
 ]
 _PORT_KEYWORD = re.compile(r"^port *= *(\d{1,5}) *;? *|[; ] *port *= *(\d{1,5})(?=[; ]|$)", re.IGNORECASE)
-_PASSWORD_KEYWORD = re.compile(r"""(?:password|pwd) *= *(?:'([^']*)'|"([^"]*)"|(([^;, ]*)[^;]*))""", re.IGNORECASE)
+#: Each keyword with the forms of its value. Drivers differ in whether a space or a comma ends that.
+_KEYWORD = re.compile(r"""(?<![\w.-])([\w.-]++) *= *(?='([^']*)'|"([^"]*)"|(([^;, ]*)[^;]*))""")
 _PASSWORD_OF_LOGIN = re.compile(r"(?:jdbc:oracle:\w+:)?+[\w.-]+[:/](?!//)(.+)@")
 #: A part of a path that is this long may be a token, as in the URL of a webhook.
 _TOKEN_IN_PATH = re.compile(r"[\w%:-]{20,}")
@@ -93,7 +95,8 @@ class Address:
         if secret_texts:  # a service that logs its headers prints this form
             secret_texts.append(self.basic_login)
         if not self.scheme:
-            secret_texts += [part for parts in _PASSWORD_KEYWORD.findall(self.whole) for part in parts if part]
+            for name, *values in _KEYWORD.findall(self.whole):
+                secret_texts += filter(None, values) if may_name_secret(name) else ()
             secret_texts += login.groups() if (login := _PASSWORD_OF_LOGIN.match(self.before)) else ()
         for name, value in re.findall(r"[?&;]([^=&;]*)=([^&;]*)", self.after):
             secret_texts += secrets_of(name, value)
