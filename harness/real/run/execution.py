@@ -12,13 +12,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import still_running
+from fencepost.harness.results.runs.cluster_under_test import ServersUnderTest
 from fencepost.harness.results.runs.result import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec.spec import forced_in_header
@@ -46,8 +47,8 @@ class RealRunResult(RunResult):
 
     spec: RealRunSpec  # type: ignore[assignment]  # it has the fields that the store and the reports use
 
-    def under_test(self) -> dict[str, Any]:
-        return {"release": self.header.release, "times_divided_by": 1}
+    def _cluster(self) -> ServersUnderTest:
+        return ServersUnderTest(self.header.release)
 
 
 class Clients(Protocol):

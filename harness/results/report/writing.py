@@ -16,7 +16,7 @@ from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_execution
@@ -229,9 +229,9 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
     )
 
 
-def _cluster_words(cluster: ClusterUnderTest | None) -> list[str]:
-    """Return the release, the nodes and the generated settings. Old results lack them."""
-    if cluster is None:
+def _cluster_words(cluster: ClusterUnderTest | ServersUnderTest | None) -> list[str]:
+    """Return the release, the nodes and the generated settings. Old results and those of real servers lack them."""
+    if not isinstance(cluster, ClusterUnderTest):
         return []
     settings = [words for words in cluster.drawn if "=" in words]
     return [

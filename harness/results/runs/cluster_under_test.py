@@ -8,7 +8,7 @@ Its name looks like that of a test: PYTEST_DONT_REWRITE
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import PurePath
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.spec.as_released import ReleaseModel, model_of
@@ -34,6 +34,16 @@ _CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable
 #: They are generated and stored in Kafka's scale, as a user would give them.
 _CLIENT_TIMES = frozenset(name for name in (*CONSUMER_RANGES, *PRODUCER_RANGES) if name.endswith(".ms"))
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
+
+
+class ServersUnderTest(NamedTuple):
+    """What is known of the servers of `fencepost real`. The field names are those of `judged` in the JSON output."""
+
+    release: str | None
+    times_divided_by: int = 1
+
+    def to_data(self) -> dict[str, Any]:
+        return self._asdict()
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +83,8 @@ class ClusterUnderTest:
     def from_data(cls, data: Mapping[str, Any]) -> Self:
         """Read the result of `to_data`. Raises LookupError or TypeError for other data."""
         settings = tuple(Setting(**setting) for setting in data["settings"])
-        return cls(**{**data, "settings": settings, "model": data.get("model") and ReleaseModel(**data["model"])})
+        model, drawn = data.get("model") and ReleaseModel(**data["model"]), tuple(map(str, data.get("drawn", ())))
+        return cls(**{**data, "settings": settings, "model": model, "drawn": drawn})
 
     def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""

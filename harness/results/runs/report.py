@@ -16,7 +16,7 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
 from fencepost.harness.results.analysis.skips import SkippedFault
 from fencepost.harness.results.runs.application_facts import ApplicationFacts
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.fingerprint import Writer
 from fencepost.harness.results.violations.reported import ReportedLoss, ReportedViolation
 from fencepost.harness.simulation.execution.crash import Crash
@@ -41,19 +41,12 @@ class SkippedChecks(NamedTuple):
     number: int
 
 
-class RealServers(NamedTuple):
-    """What is known of the servers of `fencepost real`. The field names are those of `judged` in the JSON output."""
-
-    release: str | None
-    times_divided_by: int = 1
-
-
 class RunFacts(NamedTuple):
     """What is known of a run beside its history. A history that is only checked again has none.
 
     fenced: a sentence for each request that was refused as stale.
     not_modelled: the user's settings that are not simulated.
-    cluster: None if an earlier release did not store it, or if the run has `servers` instead.
+    cluster: None if an earlier release did not store it.
     """
 
     bugs: Sequence[str]
@@ -64,8 +57,7 @@ class RunFacts(NamedTuple):
     not_modelled: Sequence[str]
     virtual_us: int
     kernel_events: int
-    cluster: ClusterUnderTest | None
-    servers: RealServers | None = None
+    cluster: ClusterUnderTest | ServersUnderTest | None
 
 
 class StoredAt(NamedTuple):

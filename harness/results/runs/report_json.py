@@ -17,11 +17,10 @@ from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
 from fencepost.harness.results.analysis.skips import SkippedFault
 from fencepost.harness.results.runs.application_facts import ApplicationFacts, Durations
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.fingerprint import Writer
 from fencepost.harness.results.runs.report import (
     CheckerSummary,
-    RealServers,
     RunFacts,
     RunReport,
     SkippedChecks,
@@ -92,7 +91,7 @@ def _run_to_data(run: RunFacts) -> dict[str, Any]:
         "not_modelled": list(run.not_modelled),
         "virtual_us": run.virtual_us,
         "kernel_events": run.kernel_events,
-        "judged": run.servers._asdict() if run.servers else run.cluster and run.cluster.to_data(),
+        "judged": run.cluster and run.cluster.to_data(),
     }
 
 
@@ -194,9 +193,12 @@ def _run_facts(data: Mapping[str, Any]) -> RunFacts:
         not_modelled=_each(str, data.get("not_modelled")) or (),
         virtual_us=_of_type(int, data.get("virtual_us")) or 0,
         kernel_events=_of_type(int, data.get("kernel_events")) or 0,
-        cluster=_part(ClusterUnderTest.from_data, data.get("judged")),
-        servers=_part(lambda fields: RealServers(**fields), data.get("judged")),
+        cluster=_part(_under_test, data.get("judged")),
     )
+
+
+def _under_test(data: Mapping[str, Any]) -> ClusterUnderTest | ServersUnderTest:
+    return ClusterUnderTest.from_data(data) if "settings" in data else ServersUnderTest(**data)
 
 
 def _skipped_checks(data: Mapping[str, Any]) -> SkippedChecks:

@@ -19,7 +19,7 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, cluster_under_test
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest, cluster_under_test
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
@@ -121,11 +121,14 @@ class RunResult:
         """Return the configuration of the cluster under test, as JSON data."""
         return cluster_of(self).to_data()
 
+    def _cluster(self) -> ClusterUnderTest | ServersUnderTest:
+        cluster = cluster_under_test(self.spec)
+        return replace(cluster, model=None) if self.header.release else cluster  # real brokers have no model
 
-def cluster_of(result: RunResult) -> ClusterUnderTest:
-    """Describe the cluster of a run. Real servers have no model."""
-    cluster = cluster_under_test(result.spec)
-    return replace(cluster, model=None) if result.header.release else cluster
+
+def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:
+    """Describe the cluster of a run. It is no public method, because these classes are internal."""
+    return result._cluster()
 
 
 def finish(

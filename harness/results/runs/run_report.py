@@ -16,7 +16,7 @@ from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.loading import stored_report
-from fencepost.harness.results.runs.report import CheckerSummary, RealServers, RunFacts, RunReport, SkippedChecks
+from fencepost.harness.results.runs.report import CheckerSummary, RunFacts, RunReport, SkippedChecks
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult, cluster_of
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
@@ -87,7 +87,6 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
             violation.without_change = result.rules_without_change
             violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)
     has_ended = result.crash is None and result.stopped_at is None
-    has_model = isinstance(result.spec, RunSpec)  # a run of `fencepost real` has its own kind of spec
     facts = RunFacts(
         bugs=result.spec.bugs,
         coverage=result.coverage,
@@ -97,8 +96,7 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
         not_modelled=not_modelled,
         virtual_us=result.end_us,
         kernel_events=result.kernel_events,
-        cluster=cluster_of(result) if has_model else None,
-        servers=None if has_model else RealServers(result.header.release),
+        cluster=cluster_of(result),
     )
     return replace(
         report,

@@ -45,3 +45,16 @@ def test_a_malformed_description_is_left_out_but_the_violations_stay(stored, dam
 def test_only_the_word_valid_is_loaded_as_valid(verdict):
     assert report_from_data({"verdict": verdict}, "results.json").verdict == "unknown"
     assert report_from_data({"verdict": "valid"}, "results.json").verdict == "valid"
+
+
+def test_the_servers_of_a_real_run_are_written_as_they_were_stored(stored):
+    real = stored | {"judged": {"release": "4.1.0", "times_divided_by": 1}}
+    assert as_json(report_from_data(real, "results.json")) == real
+
+
+def test_the_generated_settings_of_a_damaged_report_are_texts_or_left_out(stored):
+    def cluster_with(drawn):
+        return report_from_data(stored | {"judged": stored["judged"] | {"drawn": drawn}}, "results.json").run.cluster
+
+    assert cluster_with([7]).drawn == ("7",)
+    assert cluster_with(7) is None
