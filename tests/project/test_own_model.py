@@ -20,7 +20,7 @@ def test_the_how_to_does_what_it_says() -> None:
 
 def test_its_model_takes_ten_lines() -> None:
     text = HOW_TO.read_text(encoding="utf-8")
-    model = text[text.index(">>> class Account") : text.index("An operation has")]
+    model = text[text.index(">>> class Account") : text.index("An `Operation` has")]
     assert len([line for line in model.splitlines() if line.strip(" .>")]) <= 10
 
 

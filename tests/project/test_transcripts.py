@@ -13,7 +13,7 @@ from docs.transcripts import follow
 
 #: Pages, or sections of them, whose commands are quick, and can run in the test's process.
 QUICK = {
-    "README.md": "A failure",
+    "README.md": "Replay a failure",
     "docs/histories/check.md": "",
     "docs/histories/porcupine.md": "",
     "docs/protocol/schedules-and-workloads.md": "Write a schedule",
