@@ -44,7 +44,7 @@ or something new |
 | `--as-released` | has those of the release's servers, and of the ZooKeeper that it ships | mostly a known flaw, \
 which is named |
 
-They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`. The line `model` of a
+They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`. The `model` line of a
 result says which was tested. `exec`, `client`, `advise` and `compare` use the repaired model.
 
 - No setting changes, so a flaw that your settings rule out stays idle. Bugs of clients stay off.
@@ -75,7 +75,7 @@ at least one must pass. A run is accepted only if all of this holds:
 - If it has a `--bug`, a plugin's change or other flaws, then the accepted flaws alone break the same rules on the same
   partitions and groups.
 
-So a run in which a flaw merely could be the cause still fails, and the line `doubtful` names it. Each failing run costs
+So a run in which a flaw merely could be the cause still fails, and the `doubtful` line names it. Each failing run costs
 at least six more.
 
 ### How a flaw is named
