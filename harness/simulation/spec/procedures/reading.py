@@ -290,7 +290,7 @@ def _request(action: Action, data: Mapping[str, Any], where: str) -> Step:
 def _nodes(value: Any, where: str) -> tuple[int, ...] | Group | None:
     """Read the field `node`. Return None if it is the target of a fault, such as "leader orders-0"."""
     node_ids = [value] if type(value) is int else value
-    if node_ids and WHOLE_NUMBERS(node_ids) is None:
+    if node_ids and isinstance(node_ids, list | tuple) and all(type(node) is int for node in node_ids):
         return tuple(dict.fromkeys(node_ids))
     if value in list(Group):
         return Group(value)
