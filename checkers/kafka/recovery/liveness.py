@@ -98,6 +98,8 @@ STRAY = timed_rule(
 
 #: Metadata that was applied this shortly before the end need not have reached every node.
 GRACE_US = 1_000_000
+#: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
+WORK_GRACE_US = 2_000_000
 
 
 class Liveness(RecoveryChecker):

@@ -21,6 +21,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
+from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
 from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
@@ -55,8 +56,6 @@ ADDITION = timed_rule(
     layer=Layer.METADATA,
 )
 
-#: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
-_GRACE_US = 2_000_000
 #: A single rebalance can end without an assignment, because a member joins or the group's leader leaves.
 _FRUITLESS_GENERATIONS = 3
 #: One request to a new voter can be under way at the heal, and one can meet a half-open connection.
@@ -168,7 +167,7 @@ class UnfinishedWork(RecoveryChecker):
         for request, response in self._acknowledged:
             if request.is_committed(response):
                 self.compared(REASSIGNMENT)
-            elif response.time_us <= end.time_us - _GRACE_US:
+            elif response.time_us <= end.time_us - WORK_GRACE_US:
                 self.compared(REASSIGNMENT)
                 what = (
                     f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
@@ -190,7 +189,7 @@ class UnfinishedWork(RecoveryChecker):
             stops = timeline.later(
                 start.index if start else -1, ev.FollowerStart, ev.ReplicaStopped, node=node, key=key
             )
-            if (deposed := next(stops, None)) and max(deposed.time_us, load.time_us) <= end.time_us - _GRACE_US:
+            if (deposed := next(stops, None)) and max(deposed.time_us, load.time_us) <= end.time_us - WORK_GRACE_US:
                 what = f"broker {node} has the groups of {key} loaded. It stopped leading at {seconds(deposed.time_us)}"
                 self.report_unrecovered(
                     RESIGNS, what, load.index, deposed.index, node=node, key=key, cause=self._cause(node)
@@ -200,7 +199,7 @@ class UnfinishedWork(RecoveryChecker):
         timeline = self.state.timeline
         joins: dict[str, list[ev.GroupGeneration]] = {}
         for one in timeline.later(heal.index, ev.GroupGeneration):
-            if one.members and one.time_us <= end.time_us - _GRACE_US:
+            if one.members and one.time_us <= end.time_us - WORK_GRACE_US:
                 joins.setdefault(one.key, []).append(one)
         for group, due in joins.items():
             is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
@@ -226,7 +225,7 @@ class UnfinishedWork(RecoveryChecker):
             expiries.setdefault((one.node, one.voter), []).append(one)
         for (leader, voter), expired in expiries.items():
             first, last = expired[0], expired[-1]
-            if last.time_us - first.time_us > _GRACE_US and len(expired) >= _FRUITLESS_ATTEMPTS:
+            if last.time_us - first.time_us > WORK_GRACE_US and len(expired) >= _FRUITLESS_ATTEMPTS:
                 self.compared(ADDITION)
                 what = f"controller {leader} has let {len(expired)} requests to add the voter {voter} time out"
                 cause = first_expected([self._cause(voter), self._cause(leader)])

@@ -10,10 +10,11 @@ it as a replica and in the ISR, and no client writes to the partition.
 *NamedStateExists.* A broker may delete a log only if the topic is being deleted, or if the metadata removes the replica
 in the replica's leader epoch or a later one. At the end, each running broker has the log of each of its replicas, leads
 where it is the leader, and has loaded the groups and transactions of the internal partitions that it leads. Changes of
-the last second are not yet due.
+the last second are not yet due. A leader has one more second to load its groups and transactions.
 """
 
 from collections import defaultdict
+from enum import StrEnum
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -22,7 +23,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery import final_state
-from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US, WORK_GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_YET_DUE, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.majorities import lost_majority
@@ -47,6 +48,14 @@ _COORDINATORS: dict[str, tuple[type[ev.CoordinatorEvent], type[ev.CoordinatorEve
     OFFSETS_TOPIC: (ev.CoordinatorLoaded, ev.CoordinatorUnloaded),
     TRANSACTIONS_TOPIC: (ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded),
 }
+
+
+class _Lack(StrEnum):
+    """What a broker lacks at the end of a run, in the words of the message."""
+
+    LOG = "had no open log of"
+    LEADER = "did not lead"
+    COORDINATOR = "was not the coordinator of"
 
 
 class _Version(NamedTuple):
@@ -141,10 +150,11 @@ class NamedState(BaseChecker):
                     continue  # the rules of recovery say whether it must run, and whether the reassignment must end
                 self.compared(EXISTS)
                 has_log = self._has_log(name, node, broker)
-                lack = self._missing_role(name, state, node) if has_log else "had no open log of"
+                lack = self._missing_role(name, state, node) if has_log else _Lack.LOG
                 if lack is None:
                     continue
-                if (reason := self._why_not_due(name, node, end)) is not None:
+                grace_us = WORK_GRACE_US if lack is _Lack.COORDINATOR else GRACE_US
+                if (reason := self._why_not_due(name, node, end.time_us - grace_us)) is not None:
                     self.withdraw(EXISTS, reason)
                 elif self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
@@ -161,29 +171,32 @@ class NamedState(BaseChecker):
         # Only a ZooKeeper-mode broker has a `cache`. Old histories have no list of `logs`.
         return is_open and (broker.cache is not None or broker.logs is None or name in broker.logs)
 
-    def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> str | None:
-        """Return the words for a leader that does not lead or has not loaded its partition, or else None."""
+    def _missing_role(self, name: str, state: PartitionMetadata, node: int) -> _Lack | None:
+        """Return whether a leader does not lead, or has not loaded its partition. None if it has done both."""
         if node != state.leader:
             return None
         # The ledger has what the brokers themselves did, as opposed to what the metadata says.
         partition = self.state.ledger.partitions.get(name)
         if partition is None or node not in partition.leaders or not partition.leaders[node].running:
-            return "did not lead"
+            return _Lack.LEADER
         if topic_of(name) not in _COORDINATORS:
             return None
         loaded, unloaded = _COORDINATORS[topic_of(name)]
         last = self.state.timeline.last(NOW, loaded, unloaded, node=node, key=key_of(name))
         is_loaded = isinstance(last, loaded) and self.state.timeline.following(last, ev.NodeStopped) is None
-        return None if is_loaded else "was not the coordinator of"
+        return None if is_loaded else _Lack.COORDINATOR
 
-    def _why_not_due(self, name: str, node: int, end: ev.QuietEnd) -> Reason | None:
-        """Return why a broker need not have its log or role at the end of the run, or None if it must."""
+    def _why_not_due(self, name: str, node: int, due_us: int) -> Reason | None:
+        """Return why a broker need not have its log or role at the end of the run, or None if it must.
+
+        due_us: only changes up to this time are due.
+        """
         if node in self.state.faults.failed or not self.state.metadata.is_unfenced(node):
             return NODE_MISSING
         if self.state.is_deletion_requested(name):
             return DELETED_TOPIC
         changed_us = max(self._versions[name][-1].event.time_us, self.state.faults.healthy_since([node]))
-        if changed_us > end.time_us - GRACE_US:
+        if changed_us > due_us:
             return NOT_YET_DUE
         # Permanent faults may have left the quorum without a majority, or a coordinator's partition unavailable.
         survivors = Survivors(self.header, self.state)
