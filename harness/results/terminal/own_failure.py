@@ -6,6 +6,7 @@ from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
 from fencepost.histories.store import SPEC
+from fencepost.nemesis.generators.selection import ALL
 
 
 def is_all_generated(spec: RunSpec, cluster: ClusterUnderTest) -> bool:
@@ -14,9 +15,10 @@ def is_all_generated(spec: RunSpec, cluster: ClusterUnderTest) -> bool:
     spec: as the options give it, before anything is generated.
     """
     has_own_model = bool(spec.bugs or spec.plugins or spec.flaws is not None)
-    has_own_input = spec.faults is not None or spec.workload is not None or spec.procedure is not None
+    has_own_faults = spec.faults is not None or spec.draw_from != ALL or spec.procedure is not None
+    has_own_workload = spec.workload is not None or names_own_workload(spec)
     has_own_rules = bool(spec.user_rules) or not spec.excuses
-    return not (has_own_model or has_own_input or has_own_rules or names_own_workload(spec) or cluster.is_own)
+    return not (has_own_model or has_own_faults or has_own_workload or has_own_rules or cluster.is_own)
 
 
 def add_own_failure(screen: Screen, run_directory: str | Path | None) -> None:

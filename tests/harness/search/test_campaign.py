@@ -240,6 +240,9 @@ def test_the_text_of_a_campaign(config, capsys):
         "  replay   fencepost run --mode kraft --seed 5",
         "2 workers died; new ones took over, and tried seed 5 again",
         "To continue, repeat the command with --resume.",
+        "  note     nothing of yours is in this run, so this is either a new flaw of Kafka or a mistake in Fencepost; "
+        "please report it",
+        "  send     store/kraft-7/spec.json",
     ]
     campaign_output.print_campaign(campaign, verbose=True)
     text = " ".join(capsys.readouterr().out.split())

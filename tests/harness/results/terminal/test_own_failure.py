@@ -21,7 +21,7 @@ FORGETS_OFFSETS = Edit(
     ("changes", "expected"),
     [
         ({}, True),
-        ({"draw_from": "kill"}, True),
+        ({"draw_from": "kill"}, False),
         ({"workload_kind": "transactions"}, True),
         ({"bugs": ("KAFKA-18106",)}, False),
         ({"flaws": ()}, False),
