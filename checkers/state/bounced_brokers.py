@@ -53,7 +53,7 @@ class BouncedBrokers:
     def note_fault(self, fault: DiskFault) -> None:
         self._epoch_at_fault[fault] = self._epochs.get(fault.node, -1)
 
-    def take_back(self, fault: DiskFault) -> None:
+    def note_fault_before_rollback(self, fault: DiskFault) -> None:
         """Track a fault from before a migration's rollback. The metadata then had the quorum's broker epochs."""
         self._epoch_at_fault[fault] = fault.zookeeper_epoch
 

@@ -170,7 +170,7 @@ class ReplicaState(EventRouter):
         for node, partitions in self._hosted.items():
             for partition in partitions.values():
                 for fault in partition.replica(node).outstanding:
-                    self.bounced_brokers.take_back(fault)
+                    self.bounced_brokers.note_fault_before_rollback(fault)
 
     @handles()
     def _broker_list(self, event: ev.BrokerList) -> None:
