@@ -169,16 +169,16 @@ _TYPES = {
 }
 
 
-def next_seed(ledger: Ledger, mode: Mode, first: int | None = None) -> int:
+def next_seed(ledger: Ledger, mode: Mode, first: int | None = None, seeds: int = 1) -> int:
     """Return the seed after the highest that was run in that mode.
 
-    first: return this seed instead, or the next one that the log lacks.
+    first: return this seed instead, or the next one from which the log lacks all `seeds` seeds.
     """
     batches = sorted((batch.first, batch.first + batch.seeds) for batch in ledger.batches if batch.mode == mode)
     if first is None:
         return max((end for _, end in batches), default=FIRST_SEED)
     for begin, end in batches:
-        first = end if begin <= first < end else first
+        first = end if begin < first + seeds and first < end else first
     return first
 
 

@@ -8,6 +8,7 @@ import pool_tasks
 import pytest
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.cli.commands.campaign import command as commands
 from fencepost.harness.cli.commands.campaign import export as campaign_export
 from fencepost.harness.cli.commands.campaign import output as campaign_output
@@ -301,6 +302,10 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
     show = campaign_output.progress_callback(watch, "campaign", config)
     show(Campaign(config, [SeedOutcome(1, "valid"), SeedOutcome(2, "unknown")]))
     assert watch.said == ("campaign", "runs", 4, 2, "unknown 1", 0)
+    accepted = Campaign(config)
+    accepted.series.add("unknown", [Gap(GapKind.ACCEPTED_FLAW, "it fails only because of a known flaw")])
+    show(accepted)
+    assert watch.said[4] == "accepted 1"
 
 
 def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaign(config):

@@ -51,6 +51,12 @@ def test_a_soak_with_a_seed_skips_only_the_logged_seeds_from_there(session, firs
     assert soaks.next_seed(soaks.read_ledger(session.ledger), "zk", first) == first
 
 
+@pytest.mark.parametrize(("seeds", "begins"), [(1, 0), (2, 4)])
+def test_a_soak_does_not_run_into_logged_seeds(session, seeds, begins):
+    session(3)
+    assert soaks.next_seed(soaks.read_ledger(session.ledger), "kraft", 0, seeds) == begins
+
+
 def test_verdicts_are_summed_by_mode_commit_and_duration(session):
     session(8)
     batches = soaks.read_ledger(session.ledger).batches

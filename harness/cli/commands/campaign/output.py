@@ -92,7 +92,9 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
         if not has_only_seeds and campaign.round is not None and campaign.round is not shown:
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", shown.size, None)))
-        words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
+        accepted = campaign.series.accepted_flaws
+        counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - accepted)
+        words = [f"{name} {number}" for name, number in (*counts, ("accepted", accepted)) if number]
         also = "   ".join(filter(None, (workers_words(campaign.workers), *words)))
         watch.at(campaign.done + campaign.waiting - done_before, also, campaign.resumed - resumed_before)
 

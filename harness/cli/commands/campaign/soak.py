@@ -44,7 +44,7 @@ class SoakOptions(VerdictOptions, ModelOptions):
 @Option(
     "--seed first",
     IntRange(0, 7),
-    "Start at this seed, or at the next one that is not in the log. By default, every new log starts at the same seed.",
+    "Start at this seed, or later if that would repeat a logged seed. By default, new logs start at the same seed.",
 )
 @declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @Option(
@@ -89,7 +89,7 @@ def soak(options: SoakOptions) -> int:
     check_spec(spec, "options")
     config = CampaignConfig(
         SimulatedSeeds(spec),
-        soaks.next_seed(known, options.mode, options.first),
+        soaks.next_seed(known, options.mode, options.first, options.runs),
         options.runs,
         options.jobs,
         options.store,
