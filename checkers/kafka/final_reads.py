@@ -38,7 +38,7 @@ def why_offset_unread(header: Header, state: SharedState, group: str, partition:
 def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
     """Return why the nodes that survive the faults cannot serve a partition, or None if they can."""
     survivors = Survivors(header, state)
-    cause = survivors.seen_unavailable(partition) if header.is_real_kafka else survivors.unavailable(partition)
+    cause = survivors.seen_unavailable(partition) if header.is_real_kafka else survivors.unreadable(partition)
     if cause.reason is not None:
         return cause.reason
     # Ask whether a catastrophic fault would explain missing records of this partition after the last event.

@@ -13,6 +13,7 @@ from fencepost.histories.event import Event
 
 KEY = "orders-0"
 Data = dict[str, Any]
+TRANSACTION = {"at": "1s", "client": 1, "f": "txn", "key": "t", "steps": [["send", "orders", 0, 2]]}
 
 
 def writes(*times_ms: int) -> list[Data]:
@@ -65,6 +66,17 @@ def metadata_on(*brokers: int) -> Data:
         "properties": {"rlmm.config.remote.log.metadata.topic.replication.factor": str(len(brokers))},
         "assignments": {"__remote_log_metadata": [list(brokers)]},
     }
+
+
+def after_losing_broker_4(operations: Sequence[Data], metadata_broker: int, configs: Data | None = None) -> Execution:
+    """Run while broker 4 dies for good at 4 s. The others then restart, and so forget what they knew of the store."""
+    faults = [{"kind": "kill", "at": "4s", "target": "node 4", "remains": True}]
+    faults += [fault("kill", 4100, 500, node) for node in (1, 2, 3)]
+    return tiered_run(operations, faults, configs, **metadata_on(metadata_broker))
+
+
+def final_read(at: str, **fields: Any) -> Data:
+    return {"at": at, "client": 1, "f": "final-read", "topic": "orders", "partition": 0, **fields}
 
 
 def named(run: Execution, f: str) -> list[Any]:

@@ -35,7 +35,14 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.final_state import AWAIT, Operator, Server, read
 from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction, waits_for_failed_node
-from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, Attempts, LateOperations
+from fencepost.checkers.kafka.recovery.services import (
+    CONSUMED,
+    READABLE,
+    SERVICE_RULES,
+    SERVICES,
+    Attempts,
+    LateOperations,
+)
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.majorities import lost_majority
@@ -392,7 +399,8 @@ class Liveness(RecoveryChecker):
             last = "is still open" if hanging else f"ended with {attempts.error}"
             what = f"no {words} {key} has succeeded in {count(failed + hanging, 'attempt')}. The last one {last}"
             waits = waits_for_failed_node(self.state, survivors, operation, key, attempts, failed + hanging)
-            cause = first_expected([waits, survivors.unavailable(place)])
+            missing = survivors.unreadable(place) if rule is READABLE else survivors.unavailable(place)
+            cause = first_expected([waits, missing])
             cause = cause if cause.reason else blocked_by_transaction(self.state, survivors, rule, [place])
             self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
         self.compared(CONSUMED, self._operations.count_consumed())
@@ -406,7 +414,7 @@ class Liveness(RecoveryChecker):
                     f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
                     f"{seconds(written.time_us)}"
                 )
-                cause = survivors.unavailable(key)
+                cause = survivors.unreadable(key)
                 if cause.reason is None:
                     cause = blocked_by_transaction(self.state, survivors, CONSUMED, [key, OFFSETS_TOPIC])
                 self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause)

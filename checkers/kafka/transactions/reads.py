@@ -102,13 +102,18 @@ class TransactionReads(TransactionChecker):
         If none were, a workload that set out to test transactions is UNKNOWN. Any other is not applicable.
         """
         history = self.state.transactions
-        has_committed = any(each.completion.type == OK and each.completion.sends for each in history.all)
-        if has_committed and was_read:
+        committed = (each.completion for each in history.all if each.completion.type == OK)
+        written = sorted({key for completion in committed for key, _, _ in completion.sends})
+        if written and was_read:
             return super().finish()
-        missing = "nothing was read at read_committed" if has_committed else "no transaction with records committed"
+        missing = "nothing was read at read_committed" if written else "no transaction with records committed"
         reason = f"{missing}, so the rules of transactions were not tested"
         partitions = [key for each in history.all for key in self.state.needed_by(each.completion)]
-        lacking = Survivors(self.header, self.state).unavailable(TRANSACTIONS_TOPIC, *partitions).reason
+        survivors = Survivors(self.header, self.state)
+        lacking = survivors.unavailable(TRANSACTIONS_TOPIC, *partitions).reason
+        unreadable = [survivors.unreadable(key).reason for key in written]
+        if lacking is None and written and None not in unreadable:
+            lacking = unreadable[0]
         if self.is_real or (self._has_tried_final_reads and lacking is None):
             self.gap(reason)
             return self.not_applicable()

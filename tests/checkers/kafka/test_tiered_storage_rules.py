@@ -3,15 +3,18 @@
 import pytest
 from checked_history import result_of, with_change
 from real_history import KEY, ClientHistory
-from tiered_runs import checked, fault, tiered_run, violated, writes
+from tiered_runs import TRANSACTION, after_losing_broker_4, checked, fault, final_read, tiered_run, violated, writes
 
+import fencepost
 from fencepost.checkers.kafka.black_box.remote_records import RemoteRecords
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
+from fencepost.checkers.policy.causes import NODE_MISSING
 from fencepost.model.broker.partition_log import PartitionLog
 from fencepost.model.broker.tiered.copier import SegmentCopier
 from fencepost.model.broker.tiered.expiry import RemoteExpiry
+from fencepost.model.broker.tiered.reads import RemoteReads
 from fencepost.model.broker.tiered.remote_log import RemoteLog
 from fencepost.model.cluster.remote_store import RemoteStore
 
@@ -92,3 +95,20 @@ def test_real_brokers_keep_what_retention_demands_and_read_from_the_store(config
     read = {"records": [[start, "a"]], "log_start_offset": start, "local_start_offset": local_start}
     history.ask("final-read", KEY, {}, {**read, "value_bytes": 1000})
     assert result_of(history.header, history.recorder.events, RemoteRecords).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("checker", "operations"),
+    [
+        ("client-guarantees", writes(1000)),
+        ("transaction-reads", [TRANSACTION, final_read("16s", isolation_level="read_committed")]),
+    ],
+)
+def test_remote_records_may_stay_unread_only_if_their_metadata_is_gone(monkeypatch, checker, operations):
+    result = fencepost.run(after_losing_broker_4(operations, metadata_broker=4).spec)
+    assert result.verdict == "valid"
+    assert any(NODE_MISSING.name in claim.waived for one in result.results for claim in one.claims)
+    monkeypatch.setattr(RemoteReads, "read", nothing)
+    result = fencepost.run(after_losing_broker_4(operations, metadata_broker=1).spec)
+    assert result.verdict != "valid"
+    assert any(gap.message.startswith(checker) for gap in result.gaps)

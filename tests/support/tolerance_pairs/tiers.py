@@ -4,7 +4,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 from unittest.mock import patch
 
-from tiered_runs import checked, fault, metadata_on, tiered_run, writes
+from tiered_runs import TRANSACTION, after_losing_broker_4, checked, fault, final_read, metadata_on, tiered_run, writes
 
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.kafka.recovery.liveness import Liveness
@@ -14,6 +14,7 @@ from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.kafka.transactions.progress import TransactionProgress
 from fencepost.checkers.policy import causes
 from fencepost.histories.tiered_storage import SegmentState
+from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.tiered.copier import SegmentCopier
 from fencepost.model.broker.tiered.expiry import RemoteExpiry
 from fencepost.model.broker.tiered.reads import RemoteReads
@@ -82,17 +83,47 @@ def follower_without_its_metadata_topic(is_outside):
         return checked(tiered_run(writes(1000), faults, **metadata_on(1 if is_outside else 4)), Liveness)
 
 
+def _without_remote_reads(operations: list[dict[str, Any]], is_mistake: bool):
+    with _mistake(is_mistake, RemoteReads, "read"):
+        return after_losing_broker_4(operations, 1 if is_mistake else 4)
+
+
 @pair(causes.NODE_MISSING, "NoHangingTransaction")
 def reader_without_its_metadata_topic(is_outside):
     """Outside: the broker that stays down has none of that topic, and a remote read is never answered."""
-    spec = metadata_on(1 if is_outside else 4)
-    transaction = {"at": "1s", "client": 1, "f": "txn", "key": "t", "steps": [["send", "orders", 0, 2]]}
-    read = {"at": "6s", "client": 1, "f": "final-read", "topic": "orders", "partition": 0}
-    read["isolation_level"] = "read_committed"
-    faults = [{"kind": "kill", "at": "4s", "target": "node 4", "remains": True}]
-    faults += [fault("kill", 4100, 500, node) for node in (1, 2, 3)]
-    with _mistake(is_outside, RemoteReads, "read"):
-        return checked(tiered_run([transaction, read], faults, **spec), TransactionProgress)
+    operations = [TRANSACTION, final_read("6s", isolation_level="read_committed")]
+    return checked(_without_remote_reads(operations, is_outside), TransactionProgress)
+
+
+@pair(causes.NODE_MISSING, "EventuallyReadable")
+def final_read_without_its_metadata_topic(is_outside):
+    """Outside: the broker that stays down has none of that topic, and a remote read is never answered."""
+    return checked(_without_remote_reads([*writes(1000), final_read("20s")], is_outside), Liveness)
+
+
+@pair(causes.NODE_MISSING, "EventuallyConsumed")
+def consumer_without_its_metadata_topic(is_outside):
+    """Outside: the broker that stays down has none of that topic, and a remote read is never answered."""
+    consumer = {"client": 1, "group": "g", "topics": ["orders"]}
+    polls = [{"at": f"{time_s}s", "f": "poll", **consumer} for time_s in (21, 22, 23)]
+    operations = [*writes(1000, 20_000), {"at": "20100ms", "f": "subscribe", **consumer}, *polls]
+    return checked(_without_remote_reads(operations, is_outside), Liveness)
+
+
+@pair(causes.NODE_MISSING, "EventuallyReadable")
+def final_read_of_records_that_are_only_remote(is_outside):
+    """Outside: the leader still has all records on its disk, and returns none."""
+    configs = {"local.retention.ms": "600000"} if is_outside else {}
+    right = Partition.read
+
+    def wrong(partition, request, high_watermark):
+        response = right(partition, request, high_watermark)
+        if request.replica_id < 0:
+            response.batches = ()
+        return response
+
+    with _mistake(is_outside, Partition, "read", wrong):
+        return checked(after_losing_broker_4([*writes(1000), final_read("20s")], 4, configs), Liveness)
 
 
 @pair(causes.NOT_YET_DUE, "TieringCatchesUp")
