@@ -43,6 +43,7 @@ from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MIGRATION, ZK, Layer
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
+from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
@@ -189,7 +190,7 @@ class DuringFaults(DeadlineChecker):
         )
         self._load = Deadline(
             COORDINATOR,
-            limits_us["groups"],
+            max(limits_us["groups"], WORK_GRACE_US),  # short sessions of clients do not make a load faster
             "The leader of {key} should have loaded its groups",
             "They have had no coordinator",
             lambda clock: self._with_leader(clock, [()], changes_isr=False),

@@ -304,6 +304,17 @@ def test_a_new_leader_of_committed_offsets_loads_them_in_time(loads: bool, broke
     assert found(history, 20 * SECOND) == (["CoordinatorBoundedTime"] if broken else [])
 
 
+@pytest.mark.parametrize(("waited_us", "broken"), [(2 * SECOND, False), (2 * SECOND + 1, True)])
+def test_a_load_gets_two_seconds_even_if_sessions_are_shorter(waited_us: int, broken: bool) -> None:
+    history = running()
+    history.header["recovery_us"] = BOUNDS | {"groups": SECOND // 2}
+    fault(history, "reset", 10 * SECOND, 0)
+    change(history, [12, 13, 11], leader=12)
+    leads(history, 12, 1, loads=False)
+    until_us = history.recorder.events[-1].time_us + waited_us
+    assert found(history, until_us) == (["CoordinatorBoundedTime"] if broken else [])
+
+
 @pytest.mark.parametrize(("fenced", "broken"), [(True, True), (False, False)])
 def test_a_broker_that_runs_is_unfenced_in_time(fenced: bool, broken: bool) -> None:
     history = running()
