@@ -11,6 +11,7 @@ from fencepost.harness.run_options.configuration_files import consumer_options
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
@@ -44,6 +45,20 @@ def bug_notes(spec: RunSpec) -> list[str]:
     # If the seeds choose their own clusters, a few of them add opt-in kinds to `all`.
     how = "only some seeds generate" if spec.draws_cluster and spec.draw_from == ALL else "are not generated here"
     return [f"--bug {bugs} needs faults that {how} ({missing}); add --faults {kinds}"]
+
+
+def sweep_bug_notes(spec: RunSpec) -> list[str]:
+    """Return a note for each workload and kind of fault that a bug needs, and that a sweep of failovers lacks."""
+    if spec.faults is not None or spec.procedure is not None:
+        return []
+    notes = []
+    for bug in spec.bugs:
+        entry = all_entries()[bug]
+        if entry.workload and not spec.workload_kind:
+            notes.append(f"--bug {bug} needs operations that a sweep does not have; add --workload {entry.workload}")
+        if kinds := ", ".join(kind for kind in entry.faults if not has_trait(kind, Trait.CHANGES_VOTERS)):
+            notes.append(f"--bug {bug} needs faults that a sweep does not inject ({kinds}); leave out --sweep")
+    return notes
 
 
 def check_effects(spec: RunSpec, options: SimulationOptions, schedule: str) -> list[str]:

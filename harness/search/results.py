@@ -101,6 +101,10 @@ class SystemUnderTest(ABC):
         """Return why this number of runs cannot test what was asked for, or None."""
         return None
 
+    def gaps(self, campaign: "Campaign") -> list[Gap]:
+        """Return why the campaign's runs together have not tested what was asked for."""
+        return [Gap(GapKind.UNFINISHED, why)] if (why := self.untested(campaign.done)) else []
+
     def advice(self, kinds: Sequence[str]) -> str:
         """Return what to do because no run has injected these named kinds of fault, or any fault."""
         return "try more seeds, a longer --duration or another cluster (--verbose says why faults were skipped)"
@@ -331,8 +335,8 @@ class Campaign:
         config, whole = self.config, Claim(ClaimKind.COMPLETE_RUN)
         if self.interrupted:
             whole.leave_open(Gap(GapKind.UNFINISHED, f"interrupted after {self.runs_words()}"))
-        if untested := config.subject.untested(self.done):
-            whole.leave_open(Gap(GapKind.UNFINISHED, untested))
+        for gap in config.subject.gaps(self):
+            whole.leave_open(gap)
         return self.series.conclude([whole, *self._claims_about_faults()])
 
     def _claims_about_faults(self) -> list[Claim]:

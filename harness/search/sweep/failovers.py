@@ -10,7 +10,13 @@ from itertools import cycle
 from typing import NamedTuple
 
 from fencepost.harness.search.branching.handovers import HandoverKind
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.simulation.spec.spec import (
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.workload.clients import (
@@ -23,6 +29,7 @@ from fencepost.harness.simulation.workload.clients import (
 )
 from fencepost.harness.simulation.workload.final_reads import with_final_reads
 from fencepost.harness.simulation.workload.generation import suited_to_settings
+from fencepost.harness.simulation.workload.own_workload import with_own_operations
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
@@ -31,7 +38,6 @@ from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.sequences.kraft import ACTIVE, Target, leader_of
 
 _TOPIC, _GROUP, _PASSING_TOPIC = TOPICS[0], GROUPS[0], "temporary-a"
-_PARTITION = f"{_TOPIC}-0"
 _WRITER, _CONSUMER, _ADMINISTRATOR = _CLIENTS = range(3)
 #: Each client begins so many operations in a broker's session.
 _ROUNDS_PER_SESSION = 3
@@ -96,8 +102,32 @@ def _hit(
     return lambda _, times: [Fault(kind, lasts_us(times), times.begin_us, target=target)]
 
 
+def with_chosen_workload(spec: RunSpec) -> RunSpec:
+    """Return the spec with the user's operations, or the transactions of a transactional.id. Raises InputError."""
+    spec = with_own_operations(spec)
+    if spec.workload is None and not spec.workload_kind and uses_transactions(replace(spec, draws_cluster=False)):
+        return replace(spec, workload_kind=TRANSACTIONS)
+    return spec
+
+
+def _partition(spec: RunSpec) -> str:
+    """Return the partition whose leader moves. Of the user's own operations, it is the first that they write to."""
+    writes = (f"{one.topic}-{one.partition}" for one in spec.operations if one.f == "produce")
+    return next(writes, f"{_TOPIC}-0")
+
+
+def _group(spec: RunSpec) -> str | None:
+    """Return the group whose coordinator moves. Of the user's own operations, it is their first, if they have any."""
+    groups = (one.group for one in spec.operations if one.group and one.f != "final-offsets")
+    return _GROUP if spec.workload is None else next(groups, None)
+
+
+def _hit_leader(kind: str, lasts_us: Callable[[SweepTimes], int]) -> Callable[[RunSpec, SweepTimes], list[Fault]]:
+    return lambda spec, times: _hit(kind, leader_of(_partition(spec)), lasts_us)(spec, times)
+
+
 def _crash_coordinator(spec: RunSpec, times: SweepTimes) -> list[Fault]:
-    index = group_partition(_GROUP, config_of(spec).kafka.offsets_topic_num_partitions)
+    index = group_partition(_group(spec) or _GROUP, config_of(spec).kafka.offsets_topic_num_partitions)
     target = {"role": "coordinator", "partition": f"{OFFSETS_TOPIC}-{index}"}
     return [Fault("kill", times.session_us, times.begin_us, target=target)]
 
@@ -109,7 +139,7 @@ def _replicas(spec: RunSpec, spares: int = 0) -> list[int]:
 
 def _reassign(spec: RunSpec, times: SweepTimes) -> list[Fault]:
     replicas = [*_replicas(spec, spares=1)[1:], spec.shape.broker_ids()[-1]]
-    return [Fault("reassign-partition", at_us=times.begin_us, partition=_PARTITION, replicas=replicas)]
+    return [Fault("reassign-partition", at_us=times.begin_us, partition=_partition(spec), replicas=replicas)]
 
 
 def _wait_at(point: str, times: SweepTimes) -> Fault:
@@ -139,6 +169,12 @@ def _needs_replicas(spec: RunSpec) -> str | None:
     return None if len(_replicas(spec)) > 1 else "it needs two replicas or more"
 
 
+def _needs_coordinator(spec: RunSpec) -> str | None:
+    if config_of(spec).consumer.offsets_storage == "zookeeper":
+        return "consumers with offsets.storage=zookeeper have no coordinator"
+    return None if _group(spec) else "the workload has no consumer group"
+
+
 def _needs_dynamic_quorum(spec: RunSpec) -> str | None:
     if not spec.draws_cluster and config_of(spec).properties.get(DYNAMIC_QUORUM, "false") != "true":
         return f"it needs a dynamic quorum ({DYNAMIC_QUORUM}=true)"
@@ -153,17 +189,22 @@ _OF_BROKERS = (
         "partition-leader",
         "A partition's leader is isolated",
         HandoverKind.PARTITION_LEADER,
-        _hit("isolate", leader_of(_PARTITION), lambda times: times.long_us),
+        _hit_leader("isolate", lambda times: times.long_us),
         obstacle=_needs_replicas,
     ),
     Failover(
-        "group-coordinator", "A group coordinator crashes", HandoverKind.GROUP_COORDINATOR, _crash_coordinator, True
+        "group-coordinator",
+        "A group coordinator crashes",
+        HandoverKind.GROUP_COORDINATOR,
+        _crash_coordinator,
+        True,
+        _needs_coordinator,
     ),
     Failover(
         "broker-restart",
         "A broker is restarted",
         HandoverKind.BROKER_EPOCH,
-        _hit("shutdown", leader_of(_PARTITION), lambda times: times.session_us // 2),
+        _hit_leader("shutdown", lambda times: times.session_us // 2),
     ),
     _REASSIGNMENT,
 )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.results.report.campaign.summary import run_name
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState, FailoverGrid, StepRow, SweepGrid
 from fencepost.harness.runtime.pool import NotYet
@@ -14,12 +15,11 @@ from fencepost.harness.search.cases import Case, Round, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.search.sweep.failovers import FAILOVERS
+from fencepost.harness.search.sweep.failovers import FAILOVERS, with_chosen_workload
 from fencepost.harness.search.sweep.performing import Beginning, CaseRun
 from fencepost.harness.search.sweep.plan import case_names, sweep_cases, swept_kinds
 from fencepost.harness.search.sweep.tracing import TracedFailover, trace_failover, trace_schedule
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
 
@@ -35,14 +35,12 @@ class FailoverSweep(SystemUnderTest):
 
     def __init__(self, spec: RunSpec, selection: str = ALL) -> None:
         self._spec, self._kinds = spec, swept_kinds(selection, spec.mode)
+        self._has_named_kinds = selection != ALL
         self.left_out: dict[str, str] = {}
         if spec.faults is not None or spec.procedure is not None:
             self.failovers = trace_schedule(spec)
-            if not self.failovers:
-                raise InputError(
-                    "--sweep: no role moves in this schedule; add a fault or a step that causes a failover"
-                )
         else:
+            self._spec = spec = with_chosen_workload(spec)
             self.left_out = {one.name: why for one in FAILOVERS[spec.mode] if (why := one.obstacle(spec))}
             self.failovers = [trace_failover(one, spec) for one in FAILOVERS[spec.mode] if not one.obstacle(spec)]
         self.cases = sweep_cases(self.failovers, self._kinds, spec.seed)
@@ -53,7 +51,9 @@ class FailoverSweep(SystemUnderTest):
         return seeds._replace(name=f"sweep-{self._spec.mode}", draw_from=None)
 
     def identity(self) -> object:
-        return self._spec.to_data() | {"workload_kind": self._spec.workload_kind, "swept": list(self._kinds)}
+        # A spec does not store these, and they change the cases.
+        choices = {"workload_kind": self._spec.workload_kind, "draws_cluster": self._spec.draws_cluster}
+        return self._spec.to_data() | choices | {"swept": list(self._kinds)}
 
     def options(self) -> dict[str, Any]:
         return {"guided": False, "sweep": True}
@@ -84,15 +84,20 @@ class FailoverSweep(SystemUnderTest):
             return f"{len(self.cases) - runs:,} of the sweep's {count(len(self.cases), 'case')} did not run"
         return None
 
+    def gaps(self, campaign: Campaign) -> list[Gap]:
+        if gaps := super().gaps(campaign):
+            return gaps
+        # Single cases may be set aside, but not all those of a failover or of a kind of fault.
+        faults = [(case, case.fault.kind) for case in self.cases if case.fault is not None]
+        fired = [(case, kind) for case, kind in faults if _state(campaign, case.name) != CaseState.NOT_FIRED]
+        names, kinds = {case.failover.name for case, _ in fired}, {kind for _, kind in fired}
+        wanted = self._kinds if self._has_named_kinds else dict.fromkeys(kind for _, kind in faults)
+        missed = [f"of the failover {one.name}" for one in self.failovers if one.name not in names]
+        missed += [f"with the fault {kind}" for kind in wanted if kind not in kinds]
+        return [Gap(GapKind.FAULT_MISSED, f"no case {which} fired, so it was not swept") for which in missed]
+
     def grid(self, campaign: Campaign) -> SweepGrid:
         """Return the state of every case."""
-
-        def state(name: str) -> CaseState:
-            if (outcome := campaign.named.get(name)) is None:
-                return CaseState.NOT_RUN
-            if outcome.is_accepted:
-                return CaseState.INVALID
-            return CaseState.NOT_FIRED if campaign.config.sets_aside(outcome) else CaseState(outcome.verdict)
 
         def rows(failover: TracedFailover) -> Sequence[StepRow]:
             names = case_names(failover, self._kinds)
@@ -102,7 +107,7 @@ class FailoverSweep(SystemUnderTest):
         return SweepGrid(
             kinds=self._kinds,
             failovers=[FailoverGrid(one.name, one.title, rows(one)) for one in self.failovers],
-            states={case.name: state(case.name) for case in self.cases},
+            states={case.name: _state(campaign, case.name) for case in self.cases},
             runs={name: run for name, run in runs.items() if run is not None},
             left_out=self.left_out,
         )
@@ -112,6 +117,17 @@ def grid_of(campaign: Campaign) -> SweepGrid | None:
     """Return the state of every case if the campaign is a sweep of failovers."""
     subject = campaign.config.subject
     return subject.grid(campaign) if isinstance(subject, FailoverSweep) else None
+
+
+def _state(campaign: Campaign, name: str) -> CaseState:
+    if (outcome := campaign.named.get(name)) is None:
+        return CaseState.NOT_RUN
+    if outcome.is_accepted:
+        return CaseState.INVALID
+    if not campaign.config.sets_aside(outcome):
+        return CaseState(outcome.verdict)
+    is_missed = any(gap.kind == GapKind.NOT_TRIGGERED for gap in outcome.gaps)
+    return CaseState.NOT_FIRED if is_missed else CaseState.SET_ASIDE
 
 
 def _beginning(failover: TracedFailover) -> Beginning:

@@ -10,11 +10,12 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.search.branching.handovers import HandoverKind, handovers
 from fencepost.harness.search.sweep.failovers import Failover, SweepTimes, run_around
-from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.recovered import outstanding_work
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.text.durations import seconds
 from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
@@ -75,7 +76,10 @@ class _Occurrence(NamedTuple):
 
 
 class _Trace:
-    """Notes all messages and fsyncs of a run up to its heal."""
+    """Notes all messages and fsyncs of a run up to its heal.
+
+    crash: what has ended the run before that, if anything.
+    """
 
     def __init__(self, spec: RunSpec) -> None:
         self.execution = Execution(spec, is_one_of_many=True)
@@ -83,9 +87,9 @@ class _Trace:
         self.execution.injector.watch((SENT_NEW, *_FSYNC_WORDS), self._note)
         step_us = SweepTimes.of(spec).long_us
         # A procedure is healed after its last step. If the model crashes, the case without a fault reports that.
-        while not self.execution.injector.is_healed:
-            if drive(self.execution, self.execution.cluster.now_us + step_us) is not None:
-                break
+        self.crash: Crash | None = None
+        while not self.execution.injector.is_healed and self.crash is None:
+            self.crash = drive(self.execution, self.execution.cluster.now_us + step_us)
 
     def _note(self, point: str, node: int, peer: int | None, socket: Any) -> None:
         now_us, events = self.execution.cluster.now_us, self.execution.recorder.events
@@ -189,7 +193,7 @@ def _is_settled(execution: Execution) -> bool:
 
 
 def trace_schedule(spec: RunSpec) -> list[TracedFailover]:
-    """Return the failovers of a run with the user's faults or procedure. Raises InputError.
+    """Return the failovers of a run with the user's faults or procedure. Raises InputError, also if it has none.
 
     A failover begins with a fault or an operator's step. It ends shortly after the last handover before the next one.
     """
@@ -205,7 +209,18 @@ def trace_schedule(spec: RunSpec) -> list[TracedFailover]:
             steps = trace.steps(begin_us, end_us, any(one.kind == HandoverKind.GROUP_COORDINATOR for one in own))
             title = f"{causes[begin_us]} at {seconds(begin_us)}"
             failovers.append(TracedFailover(f"failover-{len(failovers) + 1}", title, execution.spec, times, steps))
-    return [failover for failover in failovers if failover.steps]
+    if not (failovers := [failover for failover in failovers if failover.steps]):
+        raise InputError(f"--sweep: {_why_no_failover(trace, bool(causes))}")
+    return failovers
+
+
+def _why_no_failover(trace: _Trace, has_causes: bool) -> str:
+    advice = "`fencepost run` with the same options shows why"
+    if trace.crash is not None:
+        return f"an exception ends the run of this schedule before a role moves; {advice}"
+    if not has_causes:
+        return f"no fault of this schedule is injected, so no role moves; {advice}"
+    return "no role moves in this schedule; add a fault or a step that causes a failover"
 
 
 def _causes(events: Sequence[Event]) -> Iterator[tuple[int, str]]:

@@ -11,19 +11,22 @@ from browser import tab
 from command_line import in_process
 from locations import ROOT
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
+from fencepost.harness.results.report.campaign.sweep_grid import CaseState
 from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import ThisProcess
 from fencepost.harness.search.campaign import run_campaign
-from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.sweep import subject, tracing
 from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
 from fencepost.harness.search.sweep.plan import swept_kinds
 from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.search.sweep.tracing import trace_failover
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.harness.verdict.run import run
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.configuration.shape import Shape
@@ -140,7 +143,78 @@ def test_a_case_whose_fault_does_not_fire_is_not_valid(one_step, tmp_path):
     sweep.cases[1] = case._replace(fault=replace(case.fault, at_point=replace(case.fault.at_point, count=10**6)))
     campaign = campaign_of(sweep, tmp_path)
     assert campaign.named[case.name].verdict == "unknown"
-    assert sweep.grid(campaign).counts == {"valid": 2, "invalid": 0, "unknown": 0, "not fired": 1, "not run": 0}
+    assert sweep.grid(campaign).counts == dict.fromkeys(CaseState, 0) | {"valid": 2, "not fired": 1}
+    assert campaign.verdict == "unknown"
+    assert [gap.message for gap in campaign.conclusion().gaps] == [
+        f"no case with the fault {case.fault.kind} fired, so it was not swept"
+    ]
+
+
+def test_a_sweep_is_valid_only_if_a_case_of_each_failover_fired(monkeypatch, traced, tmp_path):
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (QUORUM_LEADER, BROKER_RESTART)})
+    steps = list({(step.time_us, step.node): step for step in traced.steps}.values())[:2]
+    monkeypatch.setattr(subject, "trace_failover", lambda one, _: traced._replace(name=one.name, steps=steps))
+    sweep = FailoverSweep(DEFAULT, "kill")
+    campaign = Campaign(CampaignConfig(sweep, 0, 0, 1, tmp_path))
+    for number, case in enumerate(sweep.cases):
+        campaign.add(SeedOutcome(number, "valid", case=case.name))
+
+    def miss(name):
+        campaign.named[name] = SeedOutcome(0, "unknown", gaps=[Gap(GapKind.NOT_TRIGGERED, "missed")], case=name)
+
+    miss("broker-restart/1/kill")
+    assert not sweep.gaps(campaign)
+    miss("broker-restart/2/kill")
+    assert "no case of the failover broker-restart fired" in campaign.conclusion().gaps[0].message
+
+
+def test_a_case_with_an_idle_rule_is_not_counted_as_not_fired(one_step, tmp_path):
+    sweep = FailoverSweep(DEFAULT, "kill")
+    idle = SeedOutcome(0, "unknown", gaps=[Gap(GapKind.IDLE_RULE, "idle")], case=sweep.cases[1].name)
+    grid = sweep.grid(Campaign(CampaignConfig(sweep, 0, 0, 1, tmp_path), [idle]))
+    assert grid.lines()[0].endswith("1 did not run, 0 did not fire, 1 had nothing to check")
+
+
+def test_a_sweep_does_not_resume_one_on_another_cluster(one_step, tmp_path):
+    cut = campaign_of(FailoverSweep(DEFAULT, "kill"), tmp_path, time_limit_s=1e-9)
+    described = replace(cut.config, subject=FailoverSweep(replace(DEFAULT, draws_cluster=False), "kill"))
+    assert cut.can_resume
+    assert not run_campaign(described, lambda _: None, make_pool=ThisProcess, resume=True).resumed
+
+
+def test_a_transactional_id_gives_a_sweep_transactions(one_failover):
+    [failover] = FailoverSweep(RunSpec(0, producer_properties={"transactional.id": "app"}), "kill").failovers
+    assert uses_transactions(failover.spec)
+
+
+def test_the_failovers_hit_the_partition_of_the_users_workload(monkeypatch, tmp_path):
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": FAILOVERS["kraft"][2:4]})
+    write = {"at": "1s", "client": 0, "f": "produce", "topic": "ledger", "partition": 1, "count": 1, "acks": "all"}
+    (tmp_path / "workload.json").write_text(json.dumps([write | {"idempotent": True}]))
+    sweep = FailoverSweep(RunSpec(0, workload_kind=str(tmp_path / "workload.json")), "kill")
+    assert sweep.left_out == {"group-coordinator": "the workload has no consumer group"}
+    assert sweep.failovers[0].spec.schedule[0].target["partition"] == "ledger-1"
+    assert sweep.untested(len(sweep.cases)) is None
+
+
+def test_offsets_in_zookeeper_leave_out_the_coordinator(monkeypatch):
+    monkeypatch.setattr(subject, "FAILOVERS", {"zk": FAILOVERS["zk"][3:4]})
+    spec = RunSpec(0, "zk", consumer_config={"offsets.storage": "zookeeper"})
+    assert list(FailoverSweep(spec).left_out) == ["group-coordinator"]
+
+
+@pytest.mark.parametrize(("arguments", "seed"), [((), 5), (("--seed", 0), 0)])
+def test_a_sweep_of_a_stored_run_has_its_seed_unless_one_is_given(fencepost, scheduled, tmp_path, arguments, seed):
+    (tmp_path / "spec.json").write_text(json.dumps(replace(scheduled, seed=5).to_data()))
+    options = ("--schedule", tmp_path / "spec.json", "--time-limit", "1ms", "--jobs", 1, "--store", tmp_path)
+    assert f"brokers, seed {seed} " in " ".join(fencepost("campaign", "--sweep", *options, *arguments)[1].split())
+
+
+def test_a_sweep_says_what_a_bug_needs(fencepost, one_step, tmp_path):
+    options = ("--bug", "KAFKA-13104", "--bug", "KAFKA-16530", "--time-limit", "1ms", "--jobs", 1, "--store", tmp_path)
+    error = " ".join(fencepost("campaign", "--sweep", *options)[2].split())
+    assert "KAFKA-13104 needs faults that a sweep does not inject (controller-exception)" in error
+    assert "KAFKA-16530" not in error
 
 
 def test_a_failover_that_does_not_happen_makes_the_sweep_unknown(monkeypatch, tmp_path):
@@ -149,6 +223,7 @@ def test_a_failover_that_does_not_happen_makes_the_sweep_unknown(monkeypatch, tm
     campaign = campaign_of(FailoverSweep(DEFAULT), tmp_path)
     assert campaign.verdict == "unknown"
     assert "quorum-leader did not happen" in campaign.conclusion().gaps[0].message
+    assert "quorum-leader did not happen" in subject.grid_of(campaign).lines()
 
 
 def test_a_failover_that_the_cluster_cannot_have_is_named(monkeypatch):
@@ -183,6 +258,8 @@ def test_a_failure_of_a_forked_case_is_stored_as_an_ordinary_spec(scheduled, tmp
     [
         (("--runs", 3), "--runs: a sweep has its own cases"),
         (("--branches", 3), "--branches: a sweep has its own cases"),
+        (("--duration", "1m"), "--duration: each run of a sweep lasts as long as its failover"),
+        (("--clients", 5), "--clients: a sweep has its own three clients"),
         (("--faults", "flap"), "--faults 'flap': in this mode a sweep has kill, "),
         (("--faults", "expire-session"), "in this mode a sweep has"),
     ],
@@ -193,12 +270,19 @@ def test_a_sweep_refuses_options_that_it_cannot_follow(fencepost, tmp_path, argu
     assert words in " ".join(error.split())
 
 
-def test_a_schedule_without_a_failover_is_refused(fencepost, tmp_path):
+@pytest.mark.parametrize(
+    ("when", "words"),
+    [
+        ({"at": "1s"}, "no role moves in this schedule"),
+        ({"at_point": {"point": "broker.appended", "count": 10**5}}, "no fault of this schedule is injected"),
+    ],
+)
+def test_a_schedule_without_a_failover_is_refused(fencepost, tmp_path, when, words):
     schedule = tmp_path / "calm.json"
-    schedule.write_text('[{"kind": "pause", "at": "1s", "duration": "1ms", "target": "broker"}]')
+    schedule.write_text(json.dumps([{"kind": "pause", "duration": "1ms", "target": "broker", **when}]))
     code, _, error = fencepost("campaign", "--sweep", "--schedule", schedule, "--duration", "2s", "--store", tmp_path)
     assert code == 254
-    assert "no role moves in this schedule" in error
+    assert words in error
 
 
 @pytest.mark.soak

@@ -146,6 +146,7 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
 def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
     """Return the same as `_seeds` for --sweep, after tracing the failovers."""
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.option_effects import bug_notes, sweep_bug_notes
     from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search.sweep.subject import FailoverSweep
     from fencepost.nemesis.generators.selection import ALL
@@ -156,12 +157,22 @@ def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
                 f"{flag}: a sweep has its own cases; leave it out, and shorten the sweep with --time-limit"
             )
     # A scenario keeps its own workload, and a stored run its own seed unless another is given.
-    run_options = build_spec(options.first, replace(options, faults=ALL), has_seed=False)
-    spec = replace(run_options.spec, seed=options.first or run_options.spec.seed)
+    run_options = build_spec(options.first, replace(options, faults=ALL), has_seed=False, prints_notes=False)
+    spec = replace(run_options.spec, seed=options.first) if shared.typed_parameters(["first"]) else run_options.spec
+    if spec.faults is None and spec.procedure is None:
+        shared.refuse(
+            ["duration"], "each run of a sweep lasts as long as its failover; leave it out, or add --schedule"
+        )
+        if not spec.workload_kind:
+            shared.refuse(["clients"], "a sweep has its own three clients; leave it out, or add --workload")
+    # A sweep would refuse the --faults that a note on a bug advises.
+    notes = tuple(note for note in run_options.notes if note not in bug_notes(spec))
+    notes += tuple(sweep_bug_notes(spec))
+    remark(*notes)
     with ProgressDisplay() as watch:
         watch.begin("tracing the failovers")
         sweep = FailoverSweep(spec, options.faults)
-    return run_options._replace(spec=replace(spec, draws_cluster=False)), sweep, 0
+    return run_options._replace(spec=replace(spec, draws_cluster=False), notes=notes), sweep, 0
 
 
 def campaign_config(

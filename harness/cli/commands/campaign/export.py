@@ -131,7 +131,7 @@ def junit_cases(
     shrunk: the directory of each rule's minimal failure.
     notes: those of every seed.
     """
-    valid = 0
+    valid, noun = 0, "seed" if campaign.config.seeds else "case"
     for outcome in campaign.all_outcomes():
         if outcome.verdict == "valid":
             valid += 1
@@ -154,12 +154,12 @@ def junit_cases(
         ]
         yield case._replace(details=(*case.details, *map(str, outcome.details), *minimal))
     if valid > _MOST_VALID_CASES:
-        yield junit.JunitCase(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
+        yield junit.JunitCase(count(valid - _MOST_VALID_CASES, f"more valid {noun}"), "valid")
     if campaign.verdict == "unknown" or campaign.interrupted:
         reasons = (*campaign.conclusion().evidence.reasons, *([campaign.stopped] if campaign.stopped else []))
         yield junit.JunitCase("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
     elif campaign.stopped == TIME_IS_UP and campaign.done < campaign.seeds:
-        why = f"{TIME_IS_UP} after {campaign.runs_words('seed')}"
+        why = f"{TIME_IS_UP} after {campaign.runs_words(noun)}"
         yield junit.JunitCase(
-            f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
+            f"{count(campaign.seeds - campaign.done, noun)} not run", junit.SKIPPED, why, (why,), notes=(why,)
         )

@@ -77,6 +77,8 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
     of_seeds = (what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
     shown: Round | None = None
     done_before = resumed_before = 0
+    # A sweep of failovers is a single round, which has the whole time limit.
+    limit_s = config.time_limit_s if config.is_simulation else None
     has_only_seeds = config.is_simulation and bool(config.seeds)
     if has_only_seeds:
         watch.begin(*of_seeds)
@@ -91,7 +93,8 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
                 printer.line(f"fencepost: {campaign.announcements.pop(0)}", hang=2)
         if not has_only_seeds and campaign.round is not None and campaign.round is not shown:
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
-            watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", shown.size, None)))
+            size = shown.size if limit_s is None else None
+            watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", size, limit_s)))
         accepted = campaign.series.accepted_flaws
         counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - accepted)
         words = [f"{name} {number}" for name, number in (*counts, ("accepted", accepted)) if number]
@@ -312,7 +315,7 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, Fai
         others = [other for other in rules(first.violations) if other != failure.violation.rule]
         screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [])
         for outcome in outcomes[:MAX_SEEDS]:
-            screen.command(f"seed {outcome.seed}", replay_of(campaign, outcome), Shown.VERBOSE)
+            screen.command("case" if outcome.case else outcome.name, replay_of(campaign, outcome), Shown.VERBOSE)
 
 
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:

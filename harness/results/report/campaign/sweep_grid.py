@@ -11,12 +11,16 @@ NO_PROOF = "each case has one fault and one timing, so this is no proof; another
 
 
 class CaseState(StrEnum):
-    """The verdict of a case, or why it has none."""
+    """The verdict of a case, or why it has none.
+
+    SET_ASIDE: its fault was injected, but the user's rule or operations tested nothing.
+    """
 
     VALID = "valid"
     INVALID = "invalid"
     UNKNOWN = "unknown"
     NOT_FIRED = "not fired"
+    SET_ASIDE = "set aside"
     NOT_RUN = "not run"
 
 
@@ -58,9 +62,11 @@ class SweepGrid(NamedTuple):
     def lines(self) -> list[str]:
         """Return what was swept, and what was not."""
         steps, counts = sum(len(failover.steps) for failover in self.failovers), self.counts
+        idle = f", {number:,} had nothing to check" if (number := counts[CaseState.SET_ASIDE]) else ""
         return [
             f"{count(len(self.states), 'case')} at {count(steps, 'step')} of {count(len(self.failovers), 'failover')}; "
-            f"{counts[CaseState.NOT_RUN]:,} did not run, {counts[CaseState.NOT_FIRED]:,} did not fire",
+            f"{counts[CaseState.NOT_RUN]:,} did not run, {counts[CaseState.NOT_FIRED]:,} did not fire{idle}",
+            *(f"{one.name} did not happen" for one in self.failovers if not one.steps),
             *(f"{name} is left out, because {why}" for name, why in self.left_out.items()),
             NO_PROOF,
         ]

@@ -133,6 +133,7 @@ function failoverGrid({title, totals, alone, rows}, kinds) {
 
 function sweepSection({kinds, lines, failovers}) {
   const states = ["valid", "invalid", "unknown", "not fired", "not run"];
+  if (failovers.some(failover => failover.totals["set aside"])) states.push("set aside");
   return section(
     "sweep",
     "Steps and faults of each failover",
