@@ -18,6 +18,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.text.durations import seconds
+from fencepost.model.kernel.change_messages import PluginRequest, PluginResponse
 from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
 from fencepost.nemesis.core.faults import Trigger
 
@@ -66,6 +67,7 @@ class _Occurrence(NamedTuple):
     """A message that was sent, or either end of an fsync.
 
     message: its type, or the point of the fsync. after: what the node has observed in the same instant.
+    carried: the plugin's own message in it, if any. All of those travel in one type of request.
     """
 
     time_us: int
@@ -73,6 +75,7 @@ class _Occurrence(NamedTuple):
     peer: int | None
     message: str
     after: str
+    carried: str = ""
 
 
 class _Trace:
@@ -84,6 +87,8 @@ class _Trace:
     def __init__(self, spec: RunSpec) -> None:
         self.execution = Execution(spec, is_one_of_many=True)
         self._occurrences: list[_Occurrence] = []
+        #: By sender, receiver and number, the type of each request of a plugin.
+        self._requests: dict[tuple[int | None, int | None, int], str] = {}
         self.execution.injector.watch((SENT_NEW, *_FSYNC_WORDS), self._note)
         step_us = SweepTimes.of(spec).long_us
         # A procedure is healed after its last step. If the model crashes, the case without a fault reports that.
@@ -95,7 +100,16 @@ class _Trace:
         now_us, events = self.execution.cluster.now_us, self.execution.recorder.events
         is_fresh = events and (events[-1].time_us, events[-1].node, events[-1].type) == (now_us, node, OBSERVE)
         message = point if socket is None else socket.message
-        self._occurrences.append(_Occurrence(now_us, node, peer, message, events[-1].f if is_fresh else ""))
+        carried = "" if socket is None or socket.item is None else self._carried(node, peer, *socket.item)
+        self._occurrences.append(_Occurrence(now_us, node, peer, message, events[-1].f if is_fresh else "", carried))
+
+    def _carried(self, sender: int, receiver: int | None, number: int, message: object) -> str:
+        if isinstance(message, PluginRequest):
+            name = self._requests[sender, receiver, number] = type(message.message).__name__
+            return name
+        if isinstance(message, PluginResponse) and (request := self._requests.get((receiver, sender, number))):
+            return f"the answer to {request}"
+        return ""
 
     def steps(self, from_us: int, to_us: int, has_clients: bool) -> list[Step]:
         """Return the distinct steps in this time, in their order."""
@@ -117,7 +131,7 @@ class _Trace:
             what = (
                 _FSYNC_WORDS[one.message]
                 if one.peer is None
-                else f"sends {one.message} to {names[one.peer]} {one.peer}"
+                else f"sends {one.carried or one.message} to {names[one.peer]} {one.peer}"
             )
             words = f"{names[one.node]} {one.node} {what}" + (f", after {one.after}" if one.after else "")
             has_session = bool(cluster.zookeepers) and names[one.node] in ("broker", "controller")

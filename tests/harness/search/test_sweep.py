@@ -119,6 +119,46 @@ def test_a_fault_hits_its_message_even_if_no_list_has_that_type(monkeypatch, is_
         assert f"sends {hit.message} to" in step.words
 
 
+_TWO_MESSAGES = """
+from typing import NamedTuple
+
+from fencepost.plugin import LeaderElection, ReplicaManager
+
+
+class Prepare(NamedTuple):
+    partition: str
+
+
+class Confirm(NamedTuple):
+    partition: str
+
+
+class Answers(ReplicaManager):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.host.answer(Prepare, lambda request, sender: True)
+        self.host.answer(Confirm, lambda request, sender: True)
+
+
+class Announces(LeaderElection):
+    def choose_leader(self, election):
+        self.host.send(3, Prepare(election.partition), self._confirm, election.partition)
+        return super().choose_leader(election)
+
+    def _confirm(self, answer, partition):
+        self.host.send(3, Confirm(partition), lambda answer: None)
+"""
+
+
+def test_each_message_of_a_plugin_is_a_step_of_its_own(tmp_path):
+    (tmp_path / "announce.py").write_text(_TWO_MESSAGES)
+    failover = trace_failover(BROKER_RESTART, DEFAULT.with_plugins([tmp_path / "announce.py"]))
+    for words in ("Prepare", "Confirm", "the answer to Prepare", "the answer to Confirm"):
+        step = next(step for step in failover.steps if f"sends {words} to" in step.words)
+        hit = injection_of(failover.spec, Fault("hold-message", 1000, at_point=step.trigger, target="here", draws=1))
+        assert (hit.f, hit.time_us, hit.node, hit.error) == ("hold-message", step.time_us, step.node, None)
+
+
 def test_a_whole_sweep_is_valid_and_claims_no_proof(fencepost, one_step, tmp_path):
     code, output, error = fencepost("campaign", "--sweep", "--faults", "kill,pause", "--jobs", 1, "--store", tmp_path)
     assert code == 0, error
