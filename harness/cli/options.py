@@ -402,7 +402,8 @@ def typed_command() -> str:
 SIMULATED_CLUSTER = (
     MODE.here("`migration` moves it from ZooKeeper to KRaft during the run.", "the schedule's, or kraft"),
     KAFKA_VERSION.here(unset="your files'; else 4.0 or 4.1, and on ZooKeeper 3.9"),
-    *QUORUM,
+    *(servers.here(unset="3; 4 or 5 in some seeds that choose the brokers") for servers in QUORUM[:2]),
+    *QUORUM[2:],
     BROKERS.here(unset="3 to 6, chosen by the seed; 3 with a schedule or any option that describes the cluster"),
     CLIENTS,
     Option(

@@ -118,7 +118,7 @@ class _Trace:
             **dict.fromkeys(cluster.client_ids if has_clients else (), "client"),
             **dict.fromkeys(cluster.zookeepers, "ZooKeeper"),
             **dict.fromkeys(cluster.controllers, "controller"),
-            **dict.fromkeys(cluster.brokers, "broker"),
+            **{node: "node" if node in cluster.controllers else "broker" for node in cluster.brokers},
         }
         steps: dict[tuple[object, ...], Step] = {}
         instant: list[_Occurrence] = []

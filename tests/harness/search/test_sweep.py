@@ -101,6 +101,12 @@ def test_the_steps_are_the_messages_and_fsyncs_of_the_election(traced):
     assert {"produce", "commit-offsets", "alter-config"} <= {operation.f for operation in traced.spec.operations}
 
 
+def test_the_steps_of_combined_nodes_do_not_call_them_brokers():
+    steps = trace_failover(QUORUM_LEADER, RunSpec(0, shape=Shape(combined=True))).steps
+    assert all(step.words.startswith("node ") for step in steps)
+    assert steps
+
+
 def test_the_seed_varies_the_timing(traced):
     assert trace_failover(QUORUM_LEADER, replace(DEFAULT, seed=1)).steps[0].time_us != traced.steps[0].time_us
 

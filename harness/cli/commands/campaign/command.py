@@ -235,10 +235,10 @@ def run_with_progress(
     if not done.done and config.subject.about.has_summary:
         raise FencepostError("interrupted before the first seed was done")
     if options.resume and not done.resumed:
-        same, what = ("", "seeds") if config.is_simulation else (", these files", "cases")
+        same = "" if config.is_simulation else ", these files"
         remark(
             f"--resume: {config.store} had no interrupted campaign with these options{same} and this version of "
-            f"Fencepost, so all {what} were run"
+            "Fencepost, so it started over"
         )
     return done
 
