@@ -95,9 +95,9 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             size = shown.size if limit_s is None else None
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", size, limit_s)))
-        accepted = campaign.series.accepted_flaws
-        counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - accepted)
-        words = [f"{name} {number}" for name, number in (*counts, ("accepted", accepted)) if number]
+        set_aside = campaign.series.set_aside.total()
+        counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - set_aside)
+        words = [f"{name} {number}" for name, number in (*counts, ("set aside", set_aside)) if number]
         also = "   ".join(filter(None, (workers_words(campaign.workers), *words)))
         watch.at(campaign.done + campaign.waiting - done_before, also, campaign.resumed - resumed_before)
 
