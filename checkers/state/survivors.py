@@ -17,6 +17,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.remote_tier import RemoteTier
+from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
@@ -105,8 +106,11 @@ class Survivors:
 
         Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves.
         """
-        replicas = list(self._state.metadata.partitions[name].replicas)
-        wanted = int(self._state.metadata.setting(topic_of(name), "min.insync.replicas", "1"))
+        partition = self._state.metadata.partitions[name]
+        replicas = list(partition.replicas)
+        wanted = int(self._state.metadata.setting(topic_of(name), MIN_ISR.name, "1"))
+        if partition.leader in self.brokers:  # it can have a value of its own
+            wanted = max(self._state.settings.numbers(partition.leader, name, MIN_ISR), default=wanted)
         if len(self.among(replicas)) >= wanted or self.failed.isdisjoint(replicas):
             return NO_CAUSE
         why = f"Of the replicas {replicas} of {key_of(name)}, fewer than min.insync.replicas={wanted} survive"

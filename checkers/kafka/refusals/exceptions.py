@@ -71,15 +71,28 @@ def _may_lack_leader(request: FailedRequest) -> bool:
     return False
 
 
+def _may_wait_for_fetch(request: FailedRequest) -> bool:
+    """The partition's leader is newer than `replica.fetch.wait.max.ms`. A follower first ends its pending fetch."""
+    since_us = request.known_until_us - request.header.timing.get("replica_fetch_wait_max_us", 0)
+    return any(
+        len({state and (state.topic_id, state.leader_epoch) for state in request.states(log, since_us)}) > 1
+        for log in request.logs
+    )
+
+
 def _may_have_old_leader(request: FailedRequest) -> bool:
-    """The leader has changed since that client's previous such request."""
+    """Since that client's previous such request, the leader has changed, or a deposed coordinator has unloaded."""
     asked = request.invocation
     invocations = (old for old in request.earlier_of_client() if old.type == INVOKE and old.key == asked.key)
-    own = (old.time_us for old in invocations if not isinstance(old, ev.Produce) or old.acks)
+    previous_us = next((old.time_us for old in invocations if not isinstance(old, ev.Produce) or old.acks), 0)
     # What the client learnt then was as old as what a node knows now, or older if there were faults.
-    learnt_us = next(own, 0) - (asked.time_us - request.known_until_us)
+    learnt_us = previous_us - (asked.time_us - request.known_until_us)
     since_us = learnt_us if learnt_us >= request.healthy_since_us else -1
-    return any(
+    # A deposed coordinator answers until it has unloaded its groups. CoordinatorResigns checks that it does.
+    unloads = (
+        request.state.timeline.last(request.completion.index, ev.CoordinatorUnloaded, key=log) for log in request.logs
+    )
+    return any(unload is not None and unload.time_us >= previous_us for unload in unloads) or any(
         len({(state.topic_id, state.leader_epoch) for state in request.states(log, since_us) if state}) > 1
         for log in request.logs
     )
@@ -187,6 +200,8 @@ WITHOUT_FAULT = (
     Allowance(("DISCONNECTED",), _may_have_dead_connection),
     Allowance(("TIMED_OUT",), _has_short_limit),
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _may_lack_leader),
+    # A commit that times out at its coordinator gets COORDINATOR_NOT_AVAILABLE.
+    Allowance((*_TIMEOUTS, "COORDINATOR_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"), _may_wait_for_fetch),
     Allowance(("NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "TIMED_OUT"), _may_be_loading),
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
     Allowance(_MOVED, _may_have_old_leader),

@@ -257,6 +257,15 @@ def test_too_few_surviving_replicas_for_a_write(minimum, expected):
     assert bool(reasons(history)) != bool(expected)
 
 
+@pytest.mark.parametrize(("broker", "expected"), [(11, []), (12, ["EventuallyWriteAcked"])])
+def test_only_the_leader_can_raise_the_minimum_by_a_setting_of_its_own(broker, expected):
+    history = healed([11, 12], outside=(13,), properties={"min.insync.replicas": "2"})
+    setting = {"resource_type": "broker", "resource_name": str(broker), "name": "min.insync.replicas", "value": "3"}
+    history.applied(1, 21, "twenty", (20, "ConfigRecord", setting))
+    produce(history, "fail", "NOT_ENOUGH_REPLICAS", 16 * SECOND)
+    assert rules(history, without(13)) == expected
+
+
 @pytest.mark.parametrize(
     ("operation", "rule"), [("final-offsets", "CommitEventuallyReadable"), ("subscribe", "GroupEventuallyJoined")]
 )

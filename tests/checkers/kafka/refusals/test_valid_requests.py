@@ -1,5 +1,6 @@
 """Each kind of operation must succeed on healthy nodes. A success of a real run is turned into an error."""
 
+from dataclasses import replace
 from functools import cache
 
 import pytest
@@ -9,7 +10,7 @@ from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.verdict.run import run
-from fencepost.histories.event import INFO, OK
+from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.model.configuration.shape import Shape
 
 PARTITION = {"topic": "orders", "partition": 0}
@@ -57,6 +58,18 @@ def rules_if_last_fails(result: RunResult, f: str, error: str) -> list[str]:
     return broken_rules(result.header, events, FalseRefusals)
 
 
+@pytest.mark.parametrize(("commit", "rules"), [(-1, []), (0, ["NoFalseRefusal"])])
+def test_a_client_misses_an_unload_only_until_its_next_commit(commit, rules):
+    result = simulated()
+    done = [event for event in result.events if (event.f, event.type) == ("commit-offsets", OK)]
+    asked = [event for event in result.events if (event.f, event.type) == ("commit-offsets", INVOKE)][commit]
+    spare = [event for event in result.events[: asked.index] if event.f == "raft-fetch"][-1]
+    events = [*result.events[: done[-1].index], done[-1]._replace(type=INFO, error="NOT_COORDINATOR")]
+    unload = {"f": "coordinator-unloaded", "key": done[-1].value["partition"], "epochs": {"coordinator_epoch": 0}}
+    events[spare.index] = spare._replace(value=None, **unload)
+    assert broken_rules(result.header, events, FalseRefusals) == rules
+
+
 def test_the_run_itself_breaks_no_rule():
     assert [violation for result in simulated().results for violation in result.violations] == []
 
@@ -91,6 +104,13 @@ def test_an_error_without_an_exception_is_a_violation(f):
 )
 def test_a_listed_error_needs_its_condition(f, error):
     assert rules_if_last_fails(simulated(), f, error) == ["NoFalseRefusal"]
+
+
+@pytest.mark.parametrize(("wait_us", "rules"), [(6_000_000, []), (5_000_000, ["NoFalseRefusal"])])
+def test_a_commit_waits_for_an_earlier_fetch_only_after_an_election(wait_us, rules):
+    result = simulated()  # The offsets topic is created 6 s before the last commit.
+    header = {**result.header, "timing": {**result.header["timing"], "replica_fetch_wait_max_us": wait_us}}
+    assert rules_if_last_fails(replace(result, header=header), "commit-offsets", "COORDINATOR_NOT_AVAILABLE") == rules
 
 
 @pytest.mark.parametrize(("slowed", "rules"), [(2, []), (4, ["NoFalseRefusal"])])
