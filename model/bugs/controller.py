@@ -116,6 +116,13 @@ class AwaitsRemovedAdditions(PartitionChangeBuilder):
         return (*super().awaited_replicas(replicas), *self.target_adding)
 
 
+class CompletesOnlyBeforeElection(PartitionChangeBuilder):
+    """A reassignment does not end with an election that puts its last awaited replica into the ISR."""
+
+    def complete_after_election(self, isr: tuple[int, ...]) -> None:
+        pass
+
+
 class CountsExpiredHeartbeats(QuorumController):
     """A heartbeat that has timed out in the queue renews the session when its turn comes."""
 
@@ -280,6 +287,20 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a running reassignment that is changed to drop a new replica never ends",
         workaround="cancel a reassignment before you change it",
+    ),
+    KnownBug(
+        "REASSIGNMENT-AFTER-ELECTION",
+        "kraft",
+        "The reassignment of a partition without a leader does not end when its only target is elected. The controller "
+        "looks at the ISR before the election, and the new leader has no change of the ISR to request.",
+        "PartitionChangeBuilder.build and Partition.makeLeader of 4.4",
+        ("ReassignmentEnds",),
+        (CompletesOnlyBeforeElection,),
+        also=("ReassignmentTakesEffect",),
+        releases=Affected(first="3.3", read=("4.4.0",)),
+        condition=Condition.REPLICAS,
+        harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
+        workaround="request the same reassignment again",
     ),
     KnownBug(
         "KAFKA-17793",

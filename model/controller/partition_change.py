@@ -66,6 +66,8 @@ class PartitionChangeBuilder:
         self._update_eligible_leaders()
         leader, isr, recovery_state = self._elect()
         unclean = isr is not None
+        if leader not in (NO_LEADER, NO_LEADER_CHANGE):
+            self.complete_after_election(isr or self.target_isr)
         if leader == NO_LEADER_CHANGE and self._removal_raises_epoch():
             leader = before.leader
         elr = self._target_elr if self._elr_enabled and not unclean else ()
@@ -108,6 +110,13 @@ class PartitionChangeBuilder:
         if isr and contains_all(isr, self.awaited_replicas(replicas)):
             self.target_isr, self.target_replicas = isr, replicas
             self.target_adding = self.target_removing = ()
+
+    def complete_after_election(self, isr: tuple[int, ...]) -> None:
+        """End a reassignment that only awaited the new leader. Kafka lacks this (REASSIGNMENT-AFTER-ELECTION)."""
+        replicas, self.target_isr = self.target_replicas, isr
+        self._complete_reassignment()
+        if self.target_replicas != replicas:
+            self._update_eligible_leaders()
 
     def awaited_replicas(self, replicas: tuple[int, ...]) -> tuple[int, ...]:
         """Return the target replicas that must be in the ISR before a reassignment ends (KAFKA-19975).
