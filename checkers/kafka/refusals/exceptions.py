@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE
+from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import topic_of
 
@@ -81,10 +81,8 @@ def _may_wait_for_fetch(request: FailedRequest) -> bool:
 
 
 def _may_have_old_leader(request: FailedRequest) -> bool:
-    """Since that client's previous such request, the leader has changed, or a deposed coordinator has unloaded."""
-    asked = request.invocation
-    invocations = (old for old in request.earlier_of_client() if old.type == INVOKE and old.key == asked.key)
-    previous_us = next((old.time_us for old in invocations if not isinstance(old, ev.Produce) or old.acks), 0)
+    """Since that client last heard who leads, the leader has changed, or a deposed coordinator has unloaded."""
+    asked, previous_us = request.invocation, _leader_heard_us(request)
     # What the client learnt then was as old as what a node knows now, or older if there were faults.
     learnt_us = previous_us - (asked.time_us - request.known_until_us)
     since_us = learnt_us if learnt_us >= request.healthy_since_us else -1
@@ -96,6 +94,20 @@ def _may_have_old_leader(request: FailedRequest) -> bool:
         len({(state.topic_id, state.leader_epoch) for state in request.states(log, since_us) if state}) > 1
         for log in request.logs
     )
+
+
+def _leader_heard_us(request: FailedRequest) -> int:
+    """Return the start of the client's last such request whose response showed whether it had the right leader."""
+    heard = set[int]()
+    for old in request.earlier_of_client():
+        if old.key != request.invocation.key or (isinstance(old, ev.Produce) and not old.acks):
+            continue
+        if old.type == INVOKE and old.process in heard:
+            return old.time_us
+        # A broker can refuse a request for another reason before it looks at the partition.
+        if old.type == OK or old.error in _MOVED:
+            heard.add(old.process)
+    return 0
 
 
 def _may_have_dead_connection(request: FailedRequest) -> bool:

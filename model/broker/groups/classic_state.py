@@ -89,6 +89,7 @@ class Group:
     static_members: instance id -> its current member id.
     pending_members: the ids that MEMBER_ID_REQUIRED gave out, until they join or their timer expires.
     protocol_type: that of its members; "" if it has never had any. protocol_name: the choice of this generation.
+    generation_topics: the members' subscriptions when this generation began; None before the first.
     has_user_data: the assignment has an assignor's own data.
     was_rebalance_due: the record from which it was restored asks for a rebalance.
     join_timer: ends the wait for members to rejoin.
@@ -105,6 +106,7 @@ class Group:
     pending_members: dict[str, Timer] = field(default_factory=dict)
     protocol_type: str = ""
     protocol_name: str = ""
+    generation_topics: frozenset[str] | None = None
     has_user_data: bool = False
     was_rebalance_due: bool = False
     join_timer: Timer | None = None
@@ -149,7 +151,15 @@ class Group:
         return self.generation
 
     def subscribes_to(self, topic: str) -> bool:
+        """Return whether the topic's offsets are in use. A join changes that with the next generation (KIP-496)."""
+        if self.state == PREPARING_REBALANCE:
+            return self.generation_topics is None or topic in self.generation_topics
         return any(topic in member.topics for member in self.members.values())
+
+    def enter_generation(self, generation: int) -> None:
+        """Begin a generation with the current members and their subscriptions."""
+        self.generation = generation
+        self.generation_topics = frozenset(topic for member in self.members.values() for topic in member.topics)
 
     def have_all_joined(self) -> bool:
         return not self.pending_members and all(member.awaiting_join is not None for member in self.members.values())
@@ -188,7 +198,6 @@ class Group:
 
     def restore(self, value: GroupValue) -> None:
         """Load the persisted state. The group is then Stable, or Empty if it has no members."""
-        self.generation = value.generation
         self.emptied_us = value.emptied_us
         self.protocol_type, self.protocol_name = value.protocol_type, value.protocol_name
         self.has_user_data, self.was_rebalance_due = value.has_user_data, value.is_rebalance_due
@@ -197,6 +206,7 @@ class Group:
         self.static_members.clear()
         for persisted in value.members:
             self.add(Member(*persisted))
+        self.enter_generation(value.generation)
         self.leader_id = value.leader_id
         self.state = STABLE if self.members else EMPTY
 

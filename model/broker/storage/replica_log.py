@@ -182,16 +182,17 @@ class ReplicaLog:
         An empty epoch at the log end is removed even if the log is already short enough. Otherwise a leader that does
         not know that epoch would report a divergence for ever.
 
-        In a gap that compaction has left, the log ends at `end_offset` (LocalLog.truncateTo). An empty batch marks it.
+        A gap that compaction has left below `end_offset` stays a part of the log (LocalLog.truncateTo). An empty batch
+        marks its end.
         """
         file = self._file
         first_removed = (
             file.entries[file.index_of(end_offset)] if file.start_offset < end_offset < file.end_offset else None
         )
         file.truncate_to(end_offset)
-        if first_removed is not None and file.end_offset < end_offset <= first_removed.base_offset:
+        if first_removed is not None and file.end_offset < (gap_end := min(end_offset, first_removed.base_offset)):
             epoch = (file.entries[-1] if file.entries else first_removed).leader_epoch
-            file.append(self._node.now_us, RecordBatch(end_offset - 1, end_offset, epoch, (), 1, is_thinned=True))
+            file.append(self._node.now_us, RecordBatch(gap_end - 1, gap_end, epoch, (), 1, is_thinned=True))
         if end_offset < self.end_offset:
             self._replay()
         else:

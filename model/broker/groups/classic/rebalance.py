@@ -189,7 +189,7 @@ class GroupRebalance:
             self._observe_expelled(shard, group, replaced)
             self._wait_for_members(shard, group)
             return
-        group.generation += 1
+        group.enter_generation(group.generation + 1)
         if group.members:
             self._begin_generation(shard, group, [member.member_id for member in replaced])
         else:

@@ -4,7 +4,7 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from checked_history import broken_rules
+from checked_history import broken_rules, result_of
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.harness.results.runs.result import RunResult
@@ -68,6 +68,19 @@ def test_a_client_misses_an_unload_only_until_its_next_commit(commit, rules):
     unload = {"f": "coordinator-unloaded", "key": done[-1].value["partition"], "epochs": {"coordinator_epoch": 0}}
     events[spare.index] = spare._replace(value=None, **unload)
     assert broken_rules(result.header, events, FalseRefusals) == rules
+
+
+@pytest.mark.parametrize(("error", "rules"), [("INVALID_REQUEST", []), ("NOT_COORDINATOR", ["NoFalseRefusal"])])
+def test_a_client_learns_of_a_move_only_from_a_response_about_it(error, rules):
+    result = simulated()
+    first, last = [event for event in result.events if (event.f, event.type) == ("commit-offsets", OK)]
+    asked = next(event for event in result.events if (event.f, event.type) == ("commit-offsets", INVOKE))
+    spare = [event for event in result.events[: asked.index] if event.f == "raft-fetch"][-1]
+    events = [*result.events[: last.index], last._replace(type=INFO, error="NOT_COORDINATOR")]
+    events[spare.index] = spare._replace(value=None, f="coordinator-unloaded", key=last.value["partition"])
+    events[first.index] = first._replace(type=INFO, error=error)
+    violations = result_of(result.header, events, FalseRefusals).violations
+    assert [violation.rule for violation in violations if violation.time_us == last.time_us] == rules
 
 
 def test_the_run_itself_breaks_no_rule():

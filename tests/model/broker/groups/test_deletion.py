@@ -42,6 +42,16 @@ def test_a_group_with_members_keeps_the_offsets_of_its_topics(broker):
     assert (broker.committed(), broker.committed(CLICKS)) == (5, -1)
 
 
+def test_a_changed_subscription_frees_the_offsets_only_with_the_next_generation(broker):
+    first, second = broker.form_group(None, None)
+    broker.commit_offset(5, first, 1)
+    broker.join(first, topics=("clicks",))
+    assert delete_offsets(broker, ORDERS).error == errors.GROUP_SUBSCRIBED_TO_TOPIC
+    assert delete_offsets(broker, CLICKS).error is None
+    broker.join(second, topics=("clicks",))
+    assert delete_offsets(broker, ORDERS).error is None
+
+
 def test_a_deletion_is_acknowledged_when_its_tombstone_is_committed(broker):
     broker.commit_offset(5)
     broker.log.commits_at_once = False

@@ -40,6 +40,13 @@ def test_a_truncation_into_a_gap_ends_at_its_offset_and_one_into_a_batch_before_
     assert log.end_offset == 3
 
 
+def test_a_truncation_into_a_batch_keeps_the_gap_before_it() -> None:
+    log = log_of(*(batch(offset, 1, keys="a") for offset in range(3)), batch(3, 1, 1, keys="ab"), batch(5, 1, keys="c"))
+    assert compacted(log) == {0: [], 3: [3, 4]}
+    log.truncate_to(4)
+    assert log.end_offset == 3
+
+
 def test_a_tombstone_stays_for_the_retention_after_its_first_compaction() -> None:
     log = log_of(batch(0, 1, 1, keys="ab"), batch(2, None, keys="a"), batch(3, 1, keys="c"), batch(4, 1, keys="d"))
     assert compacted(log, 1000) == compacted(log, 1099) == {0: [1], 2: [2], 3: [3]}
