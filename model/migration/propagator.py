@@ -87,7 +87,7 @@ class MigrationPropagator:
         """Take control of the brokers: send all metadata, then all roles."""
         context, batch = self._context, self._batch
         self._take_brokers(image)
-        for topic in [topic for topic in context.topics if topic not in image.topics]:
+        for topic in self._deleted_topics(image):
             context.remove_topic(topic)
         partitions = [self._take_partition(image, key) for key in sorted(image.partitions)]
         batch.begin()
@@ -101,7 +101,7 @@ class MigrationPropagator:
         context, batch = self._context, self._batch
         changed = list(changes)
         new = self._take_brokers(image)
-        self._delete_topics([name for name, topic_id in context.topics.items() if image.topics.get(name) != topic_id])
+        self._delete_topics(self._deleted_topics(image))
         keys = [
             key
             for table, key in changed
@@ -186,6 +186,10 @@ class MigrationPropagator:
             context.epoch,
         )
         return partition
+
+    def _deleted_topics(self, image: MetadataImage) -> list[str]:
+        """Return the topics that were sent and are gone, even if a new topic has their name."""
+        return [name for name, topic_id in self._context.topics.items() if image.topics.get(name) != topic_id]
 
     def _removed_replicas(
         self, image: MetadataImage, keys: Iterable[tuple[str, int]]
