@@ -151,7 +151,11 @@ class Group:
         return self.generation
 
     def subscribes_to(self, topic: str) -> bool:
-        """Return whether the topic's offsets are in use. A join changes that with the next generation (KIP-496)."""
+        """Return whether the topic's offsets are in use. A join changes that with the next generation (KIP-496).
+
+        Simplified: outside of a rebalance, this uses the members' latest joins. Kafka keeps the generation's topics
+        then too, which differs if a static member returns with other topics and causes no rebalance.
+        """
         if self.state == PREPARING_REBALANCE:
             return self.generation_topics is None or topic in self.generation_topics
         return any(topic in member.topics for member in self.members.values())
