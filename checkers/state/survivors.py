@@ -106,11 +106,12 @@ class Survivors:
 
         Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves.
         """
-        partition = self._state.metadata.partitions[name]
+        metadata, topic = self._state.metadata, topic_of(name)
+        partition = metadata.partitions[name]
         replicas = list(partition.replicas)
-        wanted = int(self._state.metadata.setting(topic_of(name), MIN_ISR.name, "1"))
-        if partition.leader in self.brokers:  # it can have a value of its own
-            wanted = max(self._state.settings.numbers(partition.leader, name, MIN_ISR), default=wanted)
+        # The leader can have a value of its own. Only the committed one counts, not the one that it reports.
+        own = metadata.own_settings("broker", str(partition.leader)) | metadata.own_settings("topic", topic)
+        wanted = int(own.get(MIN_ISR.name) or metadata.setting(topic, MIN_ISR.name, "1"))
         if len(self.among(replicas)) >= wanted or self.failed.isdisjoint(replicas):
             return NO_CAUSE
         why = f"Of the replicas {replicas} of {key_of(name)}, fewer than min.insync.replicas={wanted} survive"
