@@ -119,9 +119,10 @@ def test_a_listed_error_needs_its_condition(f, error):
     assert rules_if_last_fails(simulated(), f, error) == ["NoFalseRefusal"]
 
 
-@pytest.mark.parametrize(("wait_us", "rules"), [(6_000_000, []), (5_000_000, ["NoFalseRefusal"])])
+@pytest.mark.parametrize(("wait_us", "rules"), [(5_700_000, []), (5_690_000, ["NoFalseRefusal"])])
 def test_a_commit_waits_for_an_earlier_fetch_only_after_an_election(wait_us, rules):
-    result = simulated()  # The offsets topic is created 6 s before the last commit.
+    # The offsets topic is created 5.994 s before the last commit, and a broker has 0.3 s to learn of it.
+    result = simulated()
     header = {**result.header, "timing": {**result.header["timing"], "replica_fetch_wait_max_us": wait_us}}
     assert rules_if_last_fails(replace(result, header=header), "commit-offsets", "COORDINATOR_NOT_AVAILABLE") == rules
 
