@@ -10,96 +10,117 @@ from fencepost.nemesis.kinds.kind import PLANES
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC_SEQUENCES
 
 _FILE = """\
-A schedule is a JSON list of faults, or an object with that list as `faults`, such as a `spec.json`. The object's `mode`
-selects the cluster. `fencepost run` uses its [`workload`](operations.md) and `duration`. Other fields are comments, but
-settings such as `bug` are refused. [Write a schedule](../protocol/schedules-and-workloads.md) has examples.
+A *schedule* lists the faults to inject in a run. This page describes its format; for examples, see
+[Write a schedule](../protocol/schedules-and-workloads.md). The simplest schedule file is a JSON list of faults:
 
 ```json
 [{"kind": "pause", "at_us": 3000000, "duration_us": 9000000, "target": {"role": "active-controller"}}]
 ```
 
-That is the stored form. A file may also use short forms:
+Fencepost saves faults in that form. In your own files, you can also use these shorter forms:
 
-- A time with a unit, without `_us` in the name: `"at": "3s"`, `"offset": "-2s"`.
-- A target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, `"broker but first"`.
-- A whole fault as a line, which `--fault` and `cluster.run` take too: `"pause active-controller at 3s for 9s"`.
+- Write a time with a unit, and drop `_us` from the field name: `"at": "3s"`, `"offset": "-2s"`.
+- Write a target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`. If an earlier fault is named `first`, then
+  `"struck first"` is the node that it hit, and `"broker but first"` is any other broker.
+- Write a whole fault on one line: `"pause active-controller at 3s for 9s"`. `--fault` and `cluster.run` accept this
+  form too.
 
-A line is `KIND [TARGET] [FIELD=VALUE ...] [at TIME] [for DURATION]`. Without `at`, the fault begins once the cluster
-works. Without `for`, it lasts until the heal. The run is long enough for its faults."""
+The one-line syntax is `KIND [TARGET] [FIELD=VALUE ...] [at TIME] [for DURATION]`. Without `at`, the fault begins as
+soon as the cluster is ready. Without `for`, it lasts until the *heal*: the moment when Fencepost ends all faults so
+that the cluster can recover. Fencepost makes the run long enough for its faults.
+
+A schedule file can also be a JSON object with the list in its `faults` field, like the `spec.json` of a saved run. The
+object's `mode` field selects the type of cluster, and `fencepost run` also uses its [`workload`](operations.md) and
+`duration`. Other fields are treated as comments, except that run settings such as `bug` are rejected."""
 
 _FAULTS = """\
-Any fault can have these fields. Other fields are refused unless its kind takes them.
+Every fault accepts the following fields. Any other field is an error, unless the fault's [kind](#kinds) lists it.
 
-- `kind`: see [below](#kinds).
-- `at_us`: the time since the start of the run, in microseconds.
-- `at_point`: a [failpoint](#failpoints), instead of `at_us`.
-- `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
-- `until`: a point that ends the fault earlier. If it never occurs, the fault lasts its whole duration, and the verdict
-  has a note. Rules with a time limit count from the real end.
-- `target`: see [Targets](#targets).
-- `name`: a unique name, by which later faults refer to the node that this one hit.
-- `asked`: inject the fault even if it destroys the last copy of committed data; otherwise it is skipped then. The
-  default is true in hand-written schedules.
-- `beyond`: like `asked`, and [fewer rules apply](#beyond-what-is-promised) afterwards.
-- `draws`: the number of the random stream for the fault's choices. The default is its position.
-- `part_of`: the occurrence of [a plugin's fault](plugins.md#targets-and-faults) that it belongs to.
+- `kind`: the [kind of fault](#kinds).
+- `at_us`: when the fault begins, in microseconds since the start of the run.
+- `at_point`: a [failpoint](#failpoints) that triggers the fault, instead of `at_us`.
+- `duration_us`: how long the fault lasts. It ends earlier if the heal comes first.
+- `until`: a failpoint that ends the fault early. If it is never reached, the fault lasts its full duration, and the
+  output has a note. Checks with a time limit measure from the fault's actual end.
+- `target`: the [node to hit](#targets).
+- `name`: a unique name, so that later faults can refer to the node that this fault hit.
+- `asked`: if true, the fault is injected even if it destroys the last copy of committed data. If false, it is skipped
+  in that situation. The default is true in schedules that you write.
+- `beyond`: like `asked`, but [fewer rules are checked](#beyond-what-is-promised) after the fault.
+- `draws`: selects the stream of random numbers for the fault's choices, such as which broker to hit. The default is the
+  fault's position in the schedule.
+- `part_of`: if [a plugin's fault](plugins.md#targets-and-faults) generated this fault, its name and occurrence, such as
+  `double_crash/2`.
 
-A fault with `remains` has no duration and outlasts the heal; the other nodes must recover. It applies to servers only.
-Unless `asked`, it is skipped if it would leave no majority of the controllers, brokers or ZooKeeper servers."""
+Some kinds accept `remains`, which makes a fault on a server permanent. Such a fault has no duration and continues after
+the heal, so the other nodes must recover without that server. Unless `asked` is true, the fault is skipped if it would
+leave no majority of the controllers, brokers or ZooKeeper servers."""
 
 _KINDS = """\
-The fields are in parentheses, optional ones in brackets. "The end" is the end of the fault. An instant kind needs no
-duration. "Opt-in" kinds are generated if `--faults` names them, and most of them also by
-[a few default seeds](../development/search.md#what-a-seed-generates).
-Kinds, roles and failpoints of another mode are
-refused; a migration has all of them. `fencepost faults` prints the real event that each kind stands for."""
+Each entry below lists the [fields](#fields) of that kind in parentheses, with optional fields in brackets. The entries
+use these terms:
+
+- **At the end** means when the fault ends.
+- An **instant** fault needs no duration.
+- An **opt-in** kind is generated at random if you name it in `--faults`. Most opt-in kinds also occur in
+  [a few runs of a default campaign](../development/search.md#what-a-seed-generates).
+
+Some kinds, targets and failpoints exist only in KRaft mode or only in ZooKeeper mode, and are an error in the other
+mode. A migration supports all of them. To see which real-world event each kind simulates, run `fencepost faults`."""
 
 _TARGETS = """\
-A target is resolved when its fault is injected. If several nodes fit, the fault's random stream chooses one, so a
-replay chooses the same. An `asked` fault prefers a running node. `but` excludes the node that the named fault hit.
+Fencepost chooses the node at the moment when it injects the fault. If several nodes have the role, it picks one at
+random, and picks the same one in a replay. A fault with `asked` prefers a node that is running. To exclude the node
+that an earlier fault hit, add `but` with that fault's name.
 
-A network fault on a rack spares the links inside it. After a fault on a rack, `previous` and `struck` mean its server
-with the highest id."""
+A network fault on a rack does not affect the links inside the rack. After a fault on a rack, `previous` and `struck`
+refer to the rack's server with the highest id."""
 
 _POINTS = """\
-A point is a failpoint, which is a named step in the simulated protocol, or a general event. `fencepost faults points`
-lists them all. The fault is injected right after a node reaches the point, before anything else happens.
-`at_point` and `until` have these fields:
+A fault can begin or end at a *point* instead of a fixed time. A point is either a *failpoint*, which is a named step in
+the simulated protocol, or a general event such as a message. `fencepost faults points` lists them all. The fault is
+injected as soon as a node reaches the point, before anything else happens.
 
-- `point`: its name.
-- `count`: wait for the n-th occurrence. The default is 1.
-- `from_us`: ignore earlier occurrences.
-- `delay_us`: inject the fault this much later.
-- `by`: count only occurrences on the node that the named fault hit.
-- `on`: count only on nodes that fit this target.
-- `peers`: count only if the other end of the request or message has one of these node ids.
-- `after`: count only once the named fault has begun.
+`at_point` and `until` are objects with these fields:
 
-The general points are:
+- `point`: the name of the point.
+- `count`: wait for the n-th occurrence of the point. The default is 1.
+- `from_us`: ignore occurrences before this time.
+- `delay_us`: wait this long after the point is reached.
+- `by`: the name of an earlier fault. Count only occurrences on the node that it hit.
+- `on`: a target. Count only occurrences on nodes that match it.
+- `peers`: a list of node ids. Count only requests or messages whose other end is one of these nodes.
+- `after`: the name of another fault. Start counting when that fault begins.
 
-- `sent:TYPE`, `received:TYPE`: a message, such as `sent:VoteRequest`.
-- `sent:new`: a message of any type, but each kind counts once. The kind is its type, with what the sender has sent or
-  observed just before, in the same instant. `by` and `on` fit either end, so `count` walks through a node's exchanges.
+These general events can be used as points:
+
+- `sent:TYPE`, `received:TYPE`: a node sends or receives a message of that type, as in `sent:VoteRequest`.
+- `sent:new`: a node sends a message unlike any that was counted before. Two messages are alike if they have the same
+  type, and their senders sent or observed the same thing just before, in the same instant. `by` and `on` match either
+  the sender or the receiver, so raising `count` steps through the different exchanges of a node.
 - `syncing:FILE`, `synced:FILE`: an fsync begins or ends. `FILE` is `log`, `state` or `any`.
-- `observed:NAME`: a node records this observation.
-- `fault:began`, `fault:ended`: the fault that `after` names."""
+- `observed:NAME`: a node records the event `NAME` in the [history](history-format.md).
+- `fault:began`, `fault:ended`: the fault named in `after` begins or ends."""
 
 _BEYOND = """\
-Committed metadata survives only while a majority of the quorum keeps its disks. An acknowledged record survives only
-while an in-sync replica keeps its log. `--faults beyond` generates faults that break such assumptions:"""
+Kafka promises to keep committed metadata only while a majority of the quorum keeps its disks, and an acknowledged
+record only while an in-sync replica keeps its log. To test what happens when such assumptions fail, use
+`--faults beyond`. It generates these faults:"""
 
 _AFTER_BEYOND = """\
-Until all servers have recovered, or to the end if committed metadata is gone, violations of rules that depend on what
-was destroyed are [losses by design](rules.md#losses-by-design):
+After such a fault, Fencepost suspends the rules that depend on what the fault destroyed. Breaking one of them is
+reported as a [loss by design](rules.md#losses-by-design), and does not fail the run:
 
-- If synced metadata is lost, only the rules marked *local* still apply. For example, a node votes once per epoch,
-  rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.
-- If a partition's records are lost, synced or not, the rules about committed records and offsets no longer apply to it,
-  nor to the groups and transactions that rest on it.
-- If clocks jump by days, the rules with time limits no longer apply to what needs those nodes.
+- If synced metadata is lost, only the [rules](rules.md) marked *local* still apply. For example, a node must still vote
+  once per epoch, reject old epochs, acknowledge only committed writes, and stop rather than truncate committed data.
+- If a partition loses records, synced or not, the rules about committed records and offsets are suspended for that
+  partition, and for the groups and transactions that depend on it.
+- If clocks jump by days, the rules with time limits are suspended for anything that depends on the affected nodes.
 
-A fault that destroys nothing durable, such as a power loss of the quorum, changes nothing. `fencepost run` prints which
-rules were suspended, from when, and why."""
+The rules apply again once all servers have recovered. If committed metadata was lost, they stay suspended for the rest
+of the run. `fencepost run` prints which rules were suspended, from when, and why.
+
+A fault that destroys no durable data, such as a power loss of the whole quorum, suspends no rules."""
 
 
 def render() -> str:
@@ -119,13 +140,15 @@ def render() -> str:
         _KINDS,
         *planes,
         "## Fields",
+        "These fields apply only to the kinds that list them. The allowed values are in parentheses.",
         "\n".join(fields),
         "## Targets",
-        f"`fencepost faults targets` describes the roles: {', '.join(roles)}.",
+        "A target selects a node by its role. `fencepost faults targets` describes each role. Some roles need another "
+        f"field, shown here in parentheses: {', '.join(roles)}.",
         _TARGETS,
         "## Failpoints",
         _POINTS,
-        "These failpoints are reached constantly, so choose the moment with `count` or `from_us`: "
+        "Nodes reach the following failpoints very often, so use `count` or `from_us` to select one occurrence: "
         + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN)
         + ".",
         "## Beyond what is promised",
