@@ -42,7 +42,7 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.late_effects import LateEffects
-from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView
+from fencepost.checkers.state.metadata_view import Election, MetadataView
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.event import Event
@@ -84,7 +84,7 @@ class LossCauses:
         """
         for number in range(epoch, after, -1):
             election = self._view.elections.get((partition.name, number))
-            if election is not None and _is_unclean(election):
+            if election is not None and election.is_unclean:
                 return election
         return None
 
@@ -192,11 +192,6 @@ class LossCauses:
 
     def _has_eligible_leader_replicas(self, partition: PartitionLedger) -> bool:
         return self._view.is_on(partition.topic, "eligible.leader.replicas.enable")
-
-
-def _is_unclean(election: Election) -> bool:
-    before = election.before
-    return before is not None and election.leader != NO_LEADER and not before.may_elect(election.leader)
 
 
 def _fault(partition: PartitionLedger, node: int, entry: LogEntry) -> DiskFault | None:

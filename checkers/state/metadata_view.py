@@ -22,7 +22,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
-from fencepost.histories.vocabulary import MetadataApplied, RecordFields
+from fencepost.histories.vocabulary import IsrProposed, MetadataApplied, RecordFields
 
 NO_LEADER = -1
 NO_LEADER_CHANGE = -2
@@ -97,13 +97,27 @@ def partition_after(before: PartitionMetadata | None, kind: str, fields: RecordF
 
 
 class Election(NamedTuple):
-    """A committed change of a partition's leader epoch; `before` is None for a new partition."""
+    """A committed change of a partition's leader epoch; `before` is None for a new partition.
+
+    proposed: the brokers that the old leader had proposed for the ISR, in the partition epoch of `before`.
+    """
 
     offset: int
     event: int
     time_us: int
     before: PartitionMetadata | None
     after: PartitionMetadata
+    proposed: frozenset[int] = frozenset()
+
+    @property
+    def is_unclean(self) -> bool:
+        """Whether the new leader was neither in the ISR nor an eligible leader replica.
+
+        A replica whose entry into the ISR completes a reassignment can replace a removed leader in the same record.
+        """
+        if self.before is None or self.leader == NO_LEADER or self.before.may_elect(self.leader):
+            return False
+        return self.leader not in self.proposed or self.before.leader in self.after.replicas
 
     @property
     def leader(self) -> int:
@@ -214,6 +228,8 @@ class MetadataView(EventRouter):
         self._records: dict[int, Any] = {}
         #: partition -> (the last partition epoch with it, a former number of replicas) for each change of that number
         self._replica_counts: dict[str, list[tuple[int, int]]] = {}
+        #: (partition, partition epoch) -> the brokers that its leader has proposed for the ISR
+        self._proposed: dict[tuple[str, int], frozenset[int]] = {}
         #: Whether the replicas of some partition have changed.
         self.has_reassigned = False
 
@@ -283,6 +299,11 @@ class MetadataView(EventRouter):
         return self.setting(topic, name, "false").lower() == "true"
 
     # --- applying records -----------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_proposal(self, event: IsrProposed) -> None:
+        state = identity(event.key, event.topic_id), event.partition_epoch
+        self._proposed[state] = self._proposed.get(state, frozenset()).union(event.isr)
 
     @handles()
     def take(self, event: MetadataApplied) -> None:
@@ -367,7 +388,8 @@ class MetadataView(EventRouter):
         self._topic_partitions[topic_id][partition] = None
         self.created_us.setdefault(partition, event.time_us)
         if before is None or before.leader_epoch != after.leader_epoch:
-            election = Election(offset, event.index, event.time_us, before, after)
+            proposed = self._proposed.get((partition, before.partition_epoch if before else -1), frozenset())
+            election = Election(offset, event.index, event.time_us, before, after, proposed)
             self.elections[partition, after.leader_epoch] = election
         if before is not None and before.replicas != after.replicas:
             self.has_reassigned = True

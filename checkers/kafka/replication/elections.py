@@ -1,8 +1,8 @@
 """ElectionIsClean: the controller elects a replica outside the ISR only if it was told to.
 
 The checker follows the committed metadata, `state.metadata`, whose `changes` are those of the current event. A new
-leader is legal if `may_elect` holds: it was in the ISR or an eligible leader replica (ELR). Otherwise one of the
-exceptions below must apply. A partition's `key` is `orders-0`; its `name` also has the topic id.
+leader is legal unless `Election.is_unclean` holds. Then one of the exceptions below must apply.
+A partition's `key` is `orders-0`; its `name` also has the topic id.
 
 *ElectionIsClean.* Example: the ISR of orders-0 is [1], and broker 1 shuts down. The controller elects broker 2. No
 other rule notices that, unless broker 2 lacks a committed record just then.
@@ -84,11 +84,11 @@ class Elections(BaseChecker):
     def _check(self, event: ev.MetadataApplied, name: str, before: PartitionMetadata, election: Election) -> None:
         self.compared(CLEAN_ELECTION)
         key, leader = key_of(name), election.leader
-        if before.may_elect(leader) or name in self._may_be_unclean or self._is_last_resort(name, before, leader):
+        if not election.is_unclean or name in self._may_be_unclean or self._is_last_resort(name, before, leader):
             return
         # The clients' requests for an unclean election: one that was under way, and earlier ones without an answer.
         certain, indeterminate = self.state.requests.unclean_election(key, election)
-        if certain is not None or self._is_joining(key, before, election):
+        if certain is not None:
             return
         forwarded = self.state.requests.forwarded
         unanswered = [forwarded(ev.ElectLeader.F, request.invoked, request.attempts) for request in indeterminate]
@@ -115,15 +115,6 @@ class Elections(BaseChecker):
         lost = [broker.broker for broker in view.changes.brokers if broker.after is None or broker.is_new_incarnation]
         candidates = set(filter(before.may_elect, view.partitions.get(name, before).replicas))
         return leader in before.last_known_elr and candidates.issubset(lost)
-
-    def _is_joining(self, key: str, before: PartitionMetadata, election: Election) -> bool:
-        """Whether the old leader had just proposed the new one for the ISR. One record can make both changes."""
-        proposals = self.state.timeline.earlier(election.event, ev.IsrProposed, key=key)
-        state = before.topic_id, before.partition_epoch
-        return any(
-            (proposal.topic_id, proposal.partition_epoch) == state and election.leader in proposal.isr
-            for proposal in proposals
-        )
 
 
 def _is_election(before: PartitionMetadata, after: PartitionMetadata) -> bool:

@@ -301,6 +301,30 @@ def test_a_loss_on_the_last_replica_standing_is_expected() -> None:
     assert history.reasons() == ["last-replica-standing"]
 
 
+@pytest.mark.parametrize(
+    ("is_proposed", "replicas", "is_clean"), [(True, [2, 3], True), (False, [2, 3], False), (True, None, False)]
+)
+def test_a_replica_that_completes_a_reassignment_is_elected_cleanly(
+    is_proposed: bool, replicas: list[int] | None, is_clean: bool
+) -> None:
+    history = PartitionHistory(isr=(1, 2))
+    history.leads(1, 0, (1, 2))
+    history.everyone_writes(0, "r0", "r1")
+    history.reaches(1, 0, 2, (1, 2))
+    history.dies(2, lost_from=1)
+    if is_proposed:
+        history.proposes(1, 0, 0, (1, 2, 3), (0, 1, 2))
+    history.commit(history.change((2, 3), 3, replicas=replicas))
+    history.dies(3)
+    history.commit(history.unfence(3, fenced=True), history.change((2,), -1))
+    history.register(2)
+    history.opened(2, 1)
+    history.commit(history.unfence(2), history.change(None, 2))
+    history.leads(2, 3, (2,))
+    assert history.reasons() == (["last-replica-standing"] if is_clean else [])
+    assert ("LeaderCompleteness" not in history.rules()) is is_clean
+
+
 def test_the_excuse_is_a_violation_where_excuses_are_switched_off() -> None:
     history = last_replica(excuses=False)
     assert history.rules()["LeaderCompleteness"] == 1

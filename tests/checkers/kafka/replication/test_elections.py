@@ -11,8 +11,8 @@ BROKEN = ["ElectionIsClean"]
 SETTING = "unclean.leader.election.enable"
 
 
-def after_electing(history: PartitionHistory, broker: int) -> list[str]:
-    history.commit(history.change((broker,), leader=broker))
+def after_electing(history: PartitionHistory, broker: int, **change: object) -> list[str]:
+    history.commit(history.change((broker,), leader=broker, **change))
     return broken_rules(history.header, history.events, Elections)
 
 
@@ -77,4 +77,4 @@ def test_a_replica_may_be_elected_as_it_joins_the_isr(topic_id, partition_epoch,
     history.commit(history.change(removing_replicas=[1, 3]))
     proposal = {"topic_id": topic_id, "isr": [1, 2], "maximal": [1, 2]}
     history.about("isr-proposed", 1, proposal, leader_epoch=0, partition_epoch=partition_epoch)
-    assert after_electing(history, 2) == broken
+    assert after_electing(history, 2, replicas=[2]) == broken
