@@ -187,7 +187,7 @@ class LateOperations(EventRouter):
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> consumer -> the number of those polls that fetched it, if consumers report their partitions
-        self._read_by_owners: dict[str, Counter[str | None]] = {}
+        self._read_by_owners: dict[str, Counter[str]] = {}
         #: (client, partition) for which a poll was not counted, because it did not reach the leader
         self._unreached: set[tuple[int, str]] = set()
         #: (client, partition) -> the index of its last poll since that write
@@ -327,7 +327,7 @@ class LateOperations(EventRouter):
             if poll.partitions is not None:
                 owners = self._read_by_owners.setdefault(key, Counter())
                 if key in poll.partitions and not is_held_back:
-                    owners[poll.consumer] += 1
+                    owners[poll.consumer or f"{client}/{poll.group}"] += 1
             if poll.partitions is not None or not is_held_back:
                 self._polled[key][client] += 1
 
