@@ -162,8 +162,9 @@ def _may_have_resigned(request: FailedRequest) -> bool:
 
 
 DENIALS = tuple(f"{kind}_AUTHORIZATION_FAILED" for kind in ("TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"))
-_TIMEOUTS = ("TIMED_OUT", "REQUEST_TIMED_OUT")
-_SILENCE = (*_TIMEOUTS, "NEVER_SENT", "DISCONNECTED")
+#: How a wait can end. A client whose own request timeout is the shortest closes the connection.
+_TIMEOUTS = ("TIMED_OUT", "REQUEST_TIMED_OUT", "DISCONNECTED")
+_SILENCE = (*_TIMEOUTS, "NEVER_SENT")
 _MOVED = ("NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_COORDINATOR")
 _UNAVAILABLE = (
     *("COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"),
@@ -218,7 +219,6 @@ WITHOUT_FAULT = (
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
     Allowance(_MOVED, _may_have_old_leader),
     Allowance((*_OF_LOCKS, *_MOVED), facts.may_have_lost_lock, ev.ShareAcknowledge),
-    # A client whose own request timeout is the shorter one closes the connection.
-    Allowance((*_TIMEOUTS, "DISCONNECTED"), _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
+    Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
     Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch),
 )
