@@ -107,10 +107,10 @@ class PartitionLog(PartitionProducers):
             "high_watermark": self.high_watermark,
         }
         self._observe("log-truncate", value, leader_epoch=self.leader_epoch)
-        self.observe_derived_state()
-        self._node.at_point("broker.truncated")
         if self.high_watermark > self.log.end_offset:
             self.set_follower_high_watermark(self.log.end_offset)
+        self.observe_derived_state()
+        self._node.at_point("broker.truncated")
 
     def delete_before(self, start_offset: int, why: str) -> None:
         """Raise the log start offset, unless it is that high already. why: as in the observation `log-start`."""
