@@ -131,8 +131,13 @@ class LogTransactions:
             replay = self._replays[log] = Replay()
         first_new = 0 if replay.last is None else replay.last.offset + 1
         for entry in log.entries[first_new:]:
-            replay.last = entry
             batch = self._batches.starting_at(key, entry)
+            # A log that is truncated below its start can begin inside a batch. The replica has none of that batch.
+            if batch is not None and entry.offset + batch.size > len(log.entries):
+                break
+            replay.last = entry
+            if batch is not None and self._batches.containing(key, log.entries[entry.offset + batch.size - 1]) != batch:
+                continue
             if batch is not None and batch.marker is None:
                 transaction = replay.open.setdefault(batch.producer_id, Transaction(batch.producer_id))
                 transaction.offsets += range(entry.offset, entry.offset + batch.size)
