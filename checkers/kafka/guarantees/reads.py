@@ -64,10 +64,12 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     batches = () if partition.log is None else partition.log.batches
     stored = {batch.offset + position: record for batch in batches for position, record in enumerate(batch.records)}
     kept = set(stored.values())
+    # A retry can leave a second copy of a record at an offset that the log leaves out.
+    taken = {*stored, *(() if partition.log is None else partition.log.forked)}
     earliest = dict[int, _Seen]()
     for seen in _sightings(partition, kept):
         first = earliest.setdefault(seen.offset, seen)
-        is_moved = seen.how == "acknowledged" and seen.offset not in stored and seen.record in kept
+        is_moved = seen.how == "acknowledged" and seen.offset not in taken and seen.record in kept
         if partition.log is not None and (is_moved or stored.get(seen.offset, seen.record) != seen.record):
             words = f"{seen}, but the log has {'it elsewhere' if is_moved else f'{stored[seen.offset]!r} there'}"
             yield _contradiction(partition, words, partition.log.event, seen.event)._replace(

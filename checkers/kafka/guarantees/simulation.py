@@ -126,8 +126,9 @@ class SimulationReader(OperationReader):
         partition = Partition(ledger.key, ledger.topic_id, list(sends.values()))
         self._promise(ledger, partition, sends)
         if sends:
-            pairs = ((one.offset, one.record) for one in ledger.committed if not ledger.fork_at(one.offset))
-            partition.log = Log(batches_of(pairs, sends, False), self._last)
+            forked = frozenset(offset for fork in ledger.forks for offset in fork.offsets)
+            pairs = ((one.offset, one.record) for one in ledger.committed if one.offset not in forked)
+            partition.log = Log(batches_of(pairs, sends, False), self._last, forked=forked)
         partition.finals = [
             final_log(invocation, read, sends)
             for invocation, read in self.finals

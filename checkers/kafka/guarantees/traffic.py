@@ -112,6 +112,7 @@ class Log:
     next_offset: for an application, the offset after all records and markers.
     broker: the one whose log it is, if it was not read by a client.
     expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
+    forked: the offsets that `batches` leaves out, because the replicas may differ there.
     """
 
     batches: Sequence[Batch]
@@ -126,6 +127,7 @@ class Log:
     next_offset: int = 0
     expired_below: int = 0
     broker: int | None = None
+    forked: frozenset[int] = frozenset()
 
     @property
     def end_offset(self) -> int:
