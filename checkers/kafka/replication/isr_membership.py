@@ -364,6 +364,7 @@ class IsrMembership(BaseChecker):
                 if not returned or fault.was_last_replica or fault.exempt_in_committed_isr:
                     continue
                 lost = [entry for entry in fault.still_lost if partition.is_committed(entry) and not log.holds(entry)]
+                lost = [entry for entry in lost if partition.fork_behind(entry, log.entries) is None]
                 if lost and self.is_new(UNCLEAN, partition.name, node, fault.event):
                     self.report(
                         UNCLEAN,

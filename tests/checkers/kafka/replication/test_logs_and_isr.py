@@ -511,3 +511,21 @@ def test_a_truncated_member_need_not_have_what_it_had_compacted(high_watermark: 
     history.about("log-compacted", 2, {"end_offset": 2, "removed": [0]})
     history.truncates(2, 0, 0)
     assert ("WeakIsr" in history.rules()) is is_broken
+
+
+@pytest.mark.parametrize(("lost_from", "is_reported"), [(1, False), (0, True)])
+def test_an_isr_member_may_lack_a_lost_record_only_at_a_forked_offset(lost_from: int, is_reported: bool) -> None:
+    """Leader 1 loses r1 unnoticed, and resumes its epoch. After a migration, broker 3 rejoins without records."""
+    history = led(mode="zk")
+    history.reaches(1, 0, 2, (1, 2, 3))
+    history.dies(1, lost_from=1)
+    brokers = [[1, history.offset], [2, 1], [3, 2]]
+    history.register(1, fenced=False)
+    history.observe("broker-list", 9, None, {"brokers": brokers, "dead": [], "bounced": []}, controller_epoch=2)
+    history.leads(1, 0, (1, 2, 3))
+    history.commit(("ZkMigrationStateRecord", {"zk_migration_state": 1}))
+    history.commit(history.change((1, 2)))
+    history.sees_isr(1, 0, 1, (1, 2))
+    history.dies(3, lost_from=lost_from)
+    history.commit(history.change((1, 2, 3)))
+    assert ("UncleanReplicaExcluded" in history.rules()) is is_reported
