@@ -11,6 +11,7 @@ the topic (in between, a creation would get TOPIC_ALREADY_EXISTS). It reads that
 no longer working on the topic (ZK-LOST-SETTING, ZK-EARLY-DELETION).
 
 Not modelled: Kafka refuses a creation while the name is under /admin/delete_topics (AdminZkClient.validateTopicCreate).
+Its controller also takes back partitions that were added just as it queued the topic for deletion.
 """
 
 from typing import Any, Protocol
@@ -196,7 +197,10 @@ class ZkAdminManager:
     # --- more partitions, deletion ----------------------------------------------------------------------------------
 
     def _create_partitions(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        self._client.request_all([zk.GetChildrenOp(znodes.BROKER_IDS)], self._add_partitions, arguments, done)
+        if arguments["name"] in self._controller.parts.context.topics_to_be_deleted:
+            done(AdminResponse(errors.INVALID_TOPIC_EXCEPTION))  # KafkaApis.handleCreatePartitionsRequest
+        else:
+            self._client.request_all([zk.GetChildrenOp(znodes.BROKER_IDS)], self._add_partitions, arguments, done)
 
     def _add_partitions(self, outcomes: list[ZkOutcome], arguments: dict[str, Any], done: AdminCallback) -> None:
         broker_ids = sorted(int(name) for name in outcomes[0].result.value or ())

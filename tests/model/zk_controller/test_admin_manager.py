@@ -122,6 +122,15 @@ def test_partitions_are_added_never_removed():
     assert len(admin.world.state(partition=2).isr) == 2
 
 
+def test_no_partition_is_added_to_a_topic_that_is_being_deleted():
+    admin = Administrator()
+    admin.world.create_topic((2, 3))
+    admin.world.crash(3)
+    admin.do("delete-topic", name="orders")
+    assert admin.error("create-partitions", name="orders", count=2) == "INVALID_TOPIC_EXCEPTION"
+    assert len(admin.world.tree.data(znodes.topic_path("orders")).replicas) == 1
+
+
 @pytest.mark.parametrize("value", ["3", None])
 def test_a_setting_is_written_even_if_it_seems_unchanged(monkeypatch: pytest.MonkeyPatch, value: str | None):
     """The broker's ZooKeeper server lags, so the first read misses the last change."""
