@@ -205,6 +205,7 @@ FACTS = (
 #: A fault on a needed node explains any other error. Without one, these exceptions remain.
 WITHOUT_FAULT = (
     Allowance(("TIMED_OUT", "NEVER_SENT"), _waits_for_clients, _Member | ev.InitTransactions),
+    Allowance(("NEVER_SENT",), facts.may_be_missing, ev.AlterShareOffsets),  # The request needs the topic's id.
     Allowance(_OF_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets),
     Allowance(_OF_PRODUCERS, _is_of_producer, ev.TransactionalOperation),
     Allowance(("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *_SILENCE), _is_of_voters, _VoterChange),

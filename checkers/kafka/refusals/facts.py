@@ -4,7 +4,7 @@ After a fault, the answering node may have old or uncommitted metadata. Only wha
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 
 from fencepost.checkers.kafka.clients.validation import is_legal_name, request_error
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
@@ -238,16 +238,20 @@ def may_have_lost_lock(request: FailedRequest) -> bool:
         acquisitions = [
             lock for lock in timeline.earlier(asked.index, ev.ShareAcquired, key=key) if lock.member == asked.consumer
         ]
+        # A member can hold a record from its former leader and from its new one, and then answers it twice.
+        locks = {offset: _covering(acquisitions, offset) for offset, _ in asked.offsets[key]}
         for offset, how in asked.offsets[key]:
-            lock = next(
-                (lock for lock in acquisitions if any(first <= offset <= last for first, last, _ in lock.ranges)), None
-            )
+            lock = next(locks[offset], None)
             if lock is None or lock.time_us < request.healthy_since_us or _has_ended(request, lock, offset):
                 return True
             renewals = request.state.settings.of_group(lock.node, lock.group, "share.renew.acknowledge.enable", "true")
             if how == ev.RENEW and "false" in map(str.lower, renewals):
                 return True
     return False
+
+
+def _covering(locks: Iterable[ev.ShareAcquired], offset: int) -> Iterator[ev.ShareAcquired]:
+    return (lock for lock in locks if any(first <= offset <= last for first, last, _ in lock.ranges))
 
 
 def _has_ended(request: FailedRequest, lock: ev.ShareAcquired, offset: int) -> bool:

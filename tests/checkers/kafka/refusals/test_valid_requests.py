@@ -36,6 +36,7 @@ STEPS = [
     {"f": "reassign", "key": "audit-0", "replicas": [2, 1, 3]},
     {"f": "elect-leader", "key": "audit-0", "election_type": "preferred"},
     {"f": "delete-topic", "key": "audit"},
+    {"f": "alter-share-offsets", "group": "auditors", "topic": "orders", "offset": 1},
 ]
 WORKLOAD = [{"at_us": 500_000 * number, "client": 0, **step} for number, step in enumerate(STEPS, 1)]
 
@@ -97,6 +98,8 @@ def test_an_error_without_an_exception_is_a_violation(f):
     [
         ("share-acknowledge", "INVALID_RECORD_STATE"),
         ("share-acknowledge", "INVALID_REQUEST"),
+        ("share-acknowledge", "UNKNOWN_TOPIC_OR_PARTITION"),
+        ("alter-share-offsets", "NEVER_SENT"),
         ("delete-records", "REQUEST_TIMED_OUT"),
         ("delete-records", "OFFSET_OUT_OF_RANGE"),
         ("delete-records", "POLICY_VIOLATION"),
