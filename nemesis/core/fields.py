@@ -125,14 +125,18 @@ FIELDS: dict[str, Field] = {
     "error": Field(
         _text("the name of an error", str.isidentifier), "such as `NOT_ENOUGH_REPLICAS`", ("NOT_ENOUGH_REPLICAS",)
     ),
-    "times": Field(_whole(1), "the fault ends when it has hit so often", (1,)),
-    "applied": Field(BOOLEAN, "the request takes effect first", (False,)),
+    "times": Field(_whole(1), "end the fault after it has hit this many times", (1,)),
+    "applied": Field(BOOLEAN, "the request takes effect before the error is returned", (False,)),
     "realistic": Field(
-        BOOLEAN, "fail only requests that Kafka could answer so, with the error that their version has", (True,)
+        BOOLEAN,
+        "fail a request only if Kafka could return this error for it; for example, NOT_ENOUGH_REPLICAS needs "
+        "`acks=all`. If Kafka uses another error code for the request's version, return that code",
+        (True,),
     ),
     "subject": Field(
         _text("the name of a topic or a group"),
-        "hit only the requests for it; EndTxn has `commit` and `abort`, and FindCoordinator also `transaction`",
+        "hit only requests for this topic or group. For EndTxn, use `commit` or `abort` instead. For "
+        "FindCoordinator, `transaction` selects lookups of a transaction coordinator",
         ("orders",),
     ),
     "peers": Field(_nodes("a list of different node ids"), "hit only the requests from these hosts", ([1001],)),
@@ -141,15 +145,18 @@ FIELDS: dict[str, Field] = {
         f"as in `[dependency.NAME]`, or `{TOKEN_ENDPOINT}`",
         ("db",),
     ),
-    "call": Field(_whole(1), "the first call that it hits, counted from its beginning", (1,)),
+    "call": Field(_whole(1), "the number of the first call to hit, counted from the start of the fault", (1,)),
     "sticky": Field(
         BOOLEAN,
-        "the error of Produce stays with the first record that it hits, and spares the batches without that",
+        "for Produce only. Reject the first record that the fault hits, and every later batch that contains that "
+        "record. Other batches are not affected",
         (False,),
     ),
     "untried": Field(
         BOOLEAN,
-        "hit only a call whose place in a record's work or whose size recurs, and has not lost an answer yet",
+        "hit only a kind of call that has occurred before and has not yet lost a response. Two calls are of the "
+        "same kind if they have the same position since the last fetch or offset commit, or the same request and "
+        "response sizes",
         (False,),
     ),
     "remains": Field(checked("true", lambda value: value is True), "the fault lasts to the end of the run", (True,)),

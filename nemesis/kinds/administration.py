@@ -48,8 +48,9 @@ class AdministrationKind(Kind):
 
 @kind
 class ReassignPartition(AdministrationKind):
-    """Reassigns `partition` to `replicas`, or else to the same number of random brokers. The operator tries other
-    brokers until the controller has answered.
+    """Reassigns `partition` to `replicas`, or by default to random brokers, with the same replication factor.
+
+    The request is retried through other brokers until the controller responds.
 
     Stands for: an operator or Cruise Control moves load (kafka-reassign-partitions).
     """
@@ -75,7 +76,7 @@ class ReassignPartition(AdministrationKind):
 
 @kind
 class ElectLeader(AdministrationKind):
-    """Requests a `preferred` or `unclean` leader election. Records that a requested unclean election loses are a
+    """Requests a `preferred` or `unclean` leader election. If a requested unclean election loses records, that is a
     loss by design.
 
     Stands for: kafka-leader-election, for example after all in-sync replicas are lost.
@@ -201,8 +202,10 @@ class AlterConfig(AdministrationKind):
 
 @kind
 class AddBroker(Kind):
-    """Starts a new broker, up to 6 in all. At the end it becomes the first replica of `partition`, which drops its last
-    one. The broker stays.
+    """Starts a new broker, unless the cluster already has 6.
+
+    At the end, the new broker becomes the first replica of `partition`, and the partition's last replica is removed.
+    The broker stays in the cluster.
 
     Stands for: scaling a cluster out.
     """

@@ -96,7 +96,7 @@ class DependencyKind(Kind):
 
 @kind
 class RefuseCalls(DependencyKind):
-    """Each new connection to a dependency is reset, and each open one at its next call. The call has no effect.
+    """Resets new connections to a dependency, and resets open connections at their next call. The call has no effect.
 
     Stands for: a database that restarts or fails over.
     """
@@ -107,10 +107,11 @@ class RefuseCalls(DependencyKind):
 
 @kind
 class RejectCalls(DependencyKind):
-    """A dependency answers with an error of its own protocol, and the call has no effect.
+    """A dependency responds with an error in its own protocol, and the call has no effect.
 
-    HTTP/1 gives status 503, or 429 with the `error` TOO_MANY_REQUESTS. PostgreSQL and MySQL fail a statement that takes
-    locks with a deadlock, and roll its transaction back. Other calls, and those behind TLS, are not hit or counted.
+    An HTTP/1 call gets status 503, or 429 if `error` is TOO_MANY_REQUESTS. In PostgreSQL and MySQL, a statement that
+    takes locks gets a deadlock error, and its transaction is rolled back. Other calls, and calls over TLS, are not
+    affected or counted.
 
     Stands for: a rate limit, an overloaded server, or two transactions that wait for each other.
     """
@@ -137,7 +138,7 @@ class SlowCalls(DependencyKind):
 
 @kind
 class LoseAnswers(DependencyKind):
-    """Each call to a dependency takes effect, and the connection is reset in place of its answer.
+    """Each call to a dependency takes effect, but the connection is reset before the response arrives.
 
     Stands for: a connection that breaks between a COMMIT and its acknowledgement.
     """

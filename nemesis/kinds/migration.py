@@ -74,8 +74,8 @@ class ForgetBroker(Kind):
 
 @kind
 class RushBroker(ForgetBroker):
-    """The operator restarts a broker in KRaft mode too early. The quorum refuses it and waits until it is restarted on
-    ZooKeeper at the end.
+    """The operator restarts a broker in KRaft mode too early. The quorum rejects the broker and waits for it. At the
+    end, the broker is restarted in ZooKeeper mode.
 
     Stands for: restarts in the wrong order.
     """

@@ -123,7 +123,7 @@ class PowerLoss(StopKind):
 
 @kind
 class Shutdown(StopKind):
-    """Begins a controlled shutdown. At the end the process is killed if it still runs, and started.
+    """Begins a controlled shutdown. At the end, kills the process if it is still running, and restarts it.
 
     Stands for: maintenance.
     """

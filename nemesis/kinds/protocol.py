@@ -66,11 +66,12 @@ class ProtocolKind(Kind):
 
 @kind
 class Fail(ProtocolKind):
-    """The brokers answer each `request` with `error`. The request has no effect, unless it is `applied`.
+    """The brokers respond to each request of type `request` with `error`.
 
-    That is the default for an error that Kafka returns only afterwards, such as NOT_ENOUGH_REPLICAS_AFTER_APPEND.
-    With `delay_us`, each error comes that late. A `sticky` error stands for a record that the topic never takes, so the
-    application must go on while it lasts.
+    The request has no effect, unless `applied` is true. `applied` defaults to true for errors that Kafka returns only
+    after a request has taken effect, such as NOT_ENOUGH_REPLICAS_AFTER_APPEND. `delay_us` delays each error response.
+    With `sticky`, the brokers reject one record on every retry, and the application must make progress while the fault
+    is still active.
 
     Stands for: a transient condition in a broker, such as a shrunken ISR or a coordinator that loads.
     """
@@ -86,7 +87,7 @@ class Fail(ProtocolKind):
 class Throttle(ProtocolKind):
     """Responses ask the client to wait for `delay_us`, and the broker ignores the connection for that long (KIP-219).
 
-    A throttled Fetch has no records, and the connection's next one is served.
+    A throttled Fetch returns no records. The next Fetch on that connection is not throttled.
 
     Stands for: a client that exceeds its quota.
     """
@@ -100,7 +101,9 @@ class Throttle(ProtocolKind):
 
 @kind
 class StaleMetadata(ProtocolKind):
-    """The brokers answer Metadata as they would have when the fault began. It needs a change, such as a new leader.
+    """The brokers answer Metadata requests with the metadata from when the fault began.
+
+    The fault has an effect only if the metadata changes meanwhile, for example in a leader election.
 
     Stands for: a broker that lags behind the metadata log, or has missed an UpdateMetadata.
     """
@@ -113,7 +116,7 @@ class StaleMetadata(ProtocolKind):
 
 @kind
 class CloseIdle(ProtocolKind):
-    """The brokers close each connection of a client that has carried nothing for `delay_us`.
+    """The brokers close each client connection that has been idle for `delay_us`.
 
     Stands for: a low `connections.max.idle.ms`, or the idle timeout of a load balancer.
     """
@@ -142,9 +145,10 @@ class EvictFetchSessions(ProtocolKind):
 
 @kind
 class ExpireLogin(ProtocolKind):
-    """The SASL sessions of clients expire: a broker closes each connection at its next request (KIP-368).
+    """Expires the clients' SASL sessions: a broker closes each connection at its next request (KIP-368).
 
-    A login during the fault lasts for `delay_us`, by default 2 s. The client is told so, and must log in again in time.
+    A session that begins during the fault lasts for `delay_us`, by default 2 s. The broker reports this lifetime to the
+    client, which must re-authenticate before it ends.
 
     Stands for: `connections.max.reauth.ms`, or credentials with a short life.
     """

@@ -93,8 +93,8 @@ class RestartLoop(PeriodicKind):
 
 @kind
 class RollingRestart(Kind):
-    """Shuts down `others` in random order, one per `period_us`. Half a period later each is killed if necessary, and
-    started.
+    """Shuts down the nodes of type `others` in random order, one per `period_us`. Half a period after its shutdown
+    begins, each node is killed if it is still running, and restarted.
 
     Stands for: an upgrade, or a configuration change.
     """

@@ -8,10 +8,10 @@ from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 @kind
 class Retention(Kind):
-    """Deletes the older half of the records that an application has yet to commit, in each partition that it reads.
+    """In each partition that the application reads, deletes the older half of the records after its committed offset.
 
-    Its next fetch from a committed offset gets OFFSET_OUT_OF_RANGE. The newer half is still there to be read.
-    With `topic`, it leaves the other topics alone.
+    The application's next fetch from that offset gets OFFSET_OUT_OF_RANGE. The newer half can still be read. If `topic`
+    is set, only that topic is affected.
 
     Stands for: `retention.ms` or `retention.bytes` passing a consumer that is slow or down.
     """

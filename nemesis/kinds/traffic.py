@@ -174,8 +174,10 @@ class MessageKind(Kind):
 
 @kind
 class HoldMessage(MessageKind):
-    """At a `sent:` or `application:answered` point: holds that message, and all behind it on that one connection.
-    At a `sent:` point the messages before it arrive, even those of the same step.
+    """Delays one message, and all later messages on its connection, until the end.
+
+    The fault must be triggered by a `sent:` or `application:answered` point, which selects the message. With a `sent:`
+    point, earlier messages still arrive, even if they were sent in the same step.
 
     Stands for: a stuck network thread or proxy, or lost packets of one connection.
     """
@@ -194,8 +196,10 @@ class HoldMessage(MessageKind):
 
 @kind
 class ResetAtMessage(MessageKind):
-    """At a `sent:` point: breaks that one connection when the message would arrive. The messages before it arrive,
-    even those of the same step. It and all behind it are lost.
+    """Breaks one connection just as a message would arrive, so that this message and all later ones are lost.
+
+    The fault must be triggered by a `sent:` point, which selects the message. Earlier messages still arrive, even if
+    they were sent in the same step.
 
     Stands for: a connection that breaks between two packets.
     """

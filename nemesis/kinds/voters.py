@@ -64,8 +64,10 @@ def replace_lost_voter(injection: Injection, node: int) -> None:
 
 @kind
 class AddController(VotersKind):
-    """Makes a controller a voter once it has caught up: a removed one, or else a new one, up to 7 in all. At the end it
-    leaves the voters and keeps running.
+    """Adds a controller to the voters once it has caught up.
+
+    The fault reuses a removed controller, or else starts a new one, up to 7 controllers in all. At the end, the
+    controller is removed from the voters but keeps running.
 
     Stands for: a quorum that grows (kafka-metadata-quorum add-controller).
     """
@@ -122,10 +124,11 @@ class RemoveController(VotersKind):
 
 @kind
 class MoveController(VotersKind):
-    """Restarts a voter on another host, with its disk. The others use its old address until it has informed the leader.
-    Unless `asked`, skipped while another move is pending.
+    """Restarts a voter on another host, with its disk. The other nodes use its old address until it has sent the new
+    one to the leader.
 
-    If a majority moves at once, the quorum never elects a leader again.
+    Unless `asked` is true, the fault is skipped while another move is pending. If a majority moves at once, the quorum
+    never elects a leader again.
 
     Stands for: a rescheduled pod, or a controller whose DNS name changes (UpdateRaftVoter).
     """
