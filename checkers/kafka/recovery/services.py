@@ -321,7 +321,9 @@ class LateOperations(EventRouter):
                 continue
             previous = self._last_polls.get((client, key), 0)
             self._last_polls[client, key] = invocation.index
-            if self._may_be_overtaken(written, previous):
+            started = self._state.timeline.last(NOW, ev.LeaderStart, key=key)
+            has_new_leader = started is not None and 0 < previous < started.index
+            if has_new_leader or self._may_be_overtaken(written, previous):
                 continue
             is_held_back = poll.isolation_level == READ_COMMITTED and logs.is_held_back(written, invocation)
             if poll.partitions is not None:
@@ -363,7 +365,7 @@ class LateOperations(EventRouter):
         The number is None if these polls prove nothing, or if a client may not read the topic.
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
         too. So must one owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
-        that meets a dead connection does not count, nor does one that retention may have overtaken.
+        that meets a dead connection or a new leader does not count, nor does one that retention may have overtaken.
         A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
         for key, written in sorted(self._written.items()):

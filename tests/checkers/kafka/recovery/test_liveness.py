@@ -405,6 +405,21 @@ def test_each_owner_of_a_partition_may_miss_its_leader_once(owners, expected):
     assert rules(history) == expected
 
 
+@pytest.mark.parametrize(("polls", "expected"), [(2, []), (3, ["EventuallyConsumed"])])
+def test_a_consumer_may_miss_each_new_leader_once(polls, expected):
+    history = healed()
+    history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, at_us=16 * SECOND)
+    history.client("ok", "subscribe", "billing", {"topics": ["orders"]})
+    produce(history, "ok", None, 17 * SECOND)
+    for number in range(polls):
+        history.client("invoke", "poll", None, {})
+        history.client("ok", "poll", None, {"records": {}})
+        if number == 0:
+            started = {"topic_id": "orders@1", "isr": REPLICAS, "end_offset": 0, "high_watermark": 0, "min_isr": 2}
+            history.observe("leader-start", 11, started, key="orders-0", leader_epoch=1, partition_epoch=1)
+    assert rules(history) == expected
+
+
 def test_polls_of_other_partitions_prove_nothing():
     history = healed()
     history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, at_us=16 * SECOND)
