@@ -10,6 +10,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import Voter, VoterSet
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.raft.voters import Membership, format_directory, formatted
@@ -61,6 +62,7 @@ class KafkaNode(Node):
         if self.is_controller:
             self.controller = self.composer(QuorumController)(self, self.config, raft, self.composer)
         if self.is_broker:
+            self.handlers.pop(AdminRequest, None)  # Clients know only the broker's listener, which opens later.
             self.broker = self.composer(BrokerServer)(self, self.config, self.composer, raft, self._on_broker_ended)
         self.add_components(raft)
         raft.start()
