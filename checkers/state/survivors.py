@@ -128,9 +128,9 @@ class Survivors:
                 found.append(self.not_created(topic, int(metadata.setting(topic, _FACTORS[topic], "3"))))
         return first_expected(found)
 
-    def unreadable(self, key: str) -> Cause:
-        """Explain why a client cannot read a partition from its start: it is unavailable, or its remote part is."""
-        return first_expected([self.unavailable(key), self.remote_unreadable(key)])
+    def unreadable(self, key: str, offset: int = 0) -> Cause:
+        """Explain why a client cannot read a partition from an offset on: it or its remote part is unavailable."""
+        return first_expected([self.unavailable(key), self.remote_unreadable(key, offset)])
 
     def remote_unreadable(self, key: str, offset: int = 0) -> Cause:
         """Explain why nobody can read a partition from an offset on: it is only remote, and its metadata is offline."""

@@ -76,9 +76,8 @@ class Produce(KeyedOperation, f="produce", key="partition"):
 class Poll(Read, f="poll"):
     """Polls a consumer for records.
 
-    `ok` adds the `records` of each partition, and the consumer's assigned `partitions`. `unreached` lists those whose
-    leader was unknown or did not answer. A consumer that reports its rebalances adds its name as `consumer`. Only real
-    clients set `instance`.
+    `ok` adds the `records` of each partition, the name of the `consumer`, and its assigned `partitions`. `unreached`
+    lists the partitions whose leader was unknown or did not answer. Only real clients set `instance`.
     """
 
     group: str | None = None

@@ -297,12 +297,11 @@ class Consumer:
         for tp, epoch in fetches.epochs.items():
             self.read_epochs.note_read(tp, epoch)
         client.busy_until_us = client.now_us + (operation.data.busy_us or 0)
-        member = fetches.member
-        value: dict[str, Any] = {"records": fetches.records, "partitions": list(map(partition_name, member.readable))}
+        value: dict[str, Any] = {"records": fetches.records}
         if fetches.unreached:
             value["unreached"] = sorted(map(partition_name, fetches.unreached))
-        if isinstance(member, ListeningMember):
-            value["consumer"] = member.name
+        if isinstance(member := fetches.member, ListeningMember):
+            value |= {"consumer": member.name, "partitions": list(map(partition_name, member.readable))}
             value |= {"busy_us": operation.data.busy_us} if operation.data.busy_us is not None else {}
         client.complete(operation, OK, value)
 

@@ -414,7 +414,7 @@ class Liveness(RecoveryChecker):
                     f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
                     f"{seconds(written.time_us)}"
                 )
-                cause = survivors.unreadable(key)
+                cause = survivors.unreadable(key, self._operations.position(key))
                 if cause.reason is None:
                     cause = blocked_by_transaction(self.state, survivors, CONSUMED, [key, OFFSETS_TOPIC])
                 self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause)

@@ -187,7 +187,7 @@ class LateOperations(EventRouter):
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> consumer -> the number of those polls that fetched it, if consumers report their partitions
-        self._read_by_owners: dict[str, Counter[str]] = {}
+        self._read_by_owners: dict[str, Counter[str | None]] = {}
         #: (client, partition) for which a poll was not counted, because it did not reach the leader
         self._unreached: set[tuple[int, str]] = set()
         #: (client, partition) -> the index of its last poll since that write
@@ -195,6 +195,8 @@ class LateOperations(EventRouter):
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: set[str] = set()
+        #: The groups of those polls.
+        self._groups: set[str | None] = set()
         #: The topics that groups read, and those that some client may not read. Empty polls prove nothing for these.
         self._subscribed: set[str] = set()
         self._denied: set[str] = set()
@@ -311,6 +313,7 @@ class LateOperations(EventRouter):
         A poll is no miss if it could not have returned the write, for example because it began before it.
         """
         self._consumed.update(poll.records)
+        self._groups.add(poll.group)
         logs = self._state.transaction_logs
         for key, written in self._written.items():
             if written.index > invocation.index or key in self._consumed:
@@ -329,9 +332,33 @@ class LateOperations(EventRouter):
             if poll.partitions is not None:
                 owners = self._read_by_owners.setdefault(key, Counter())
                 if key in poll.partitions and not is_held_back:
-                    owners[poll.consumer or f"{client}/{poll.group}"] += 1
-            if poll.partitions is not None or not is_held_back:
+                    owners[poll.consumer] += 1
+            if poll.partitions is not None or not (is_held_back or self._has_departed_owner(poll, key)):
                 self._polled[key][client] += 1
+
+    def _has_departed_owner(self, poll: ev.Poll, key: str) -> bool:
+        """Whether the poll's group has assigned the partition to a simulated member that sends no heartbeats.
+
+        Nobody reads the partition until that member's session expires.
+        """
+        timeline = self._state.timeline
+        if poll.group is None or timeline.header.target is not None:
+            return False
+        last = timeline.last(NOW, ev.GroupAssignment, key=poll.group)
+        owners = [member for member, share in last.assignment.items() if key in share] if last else []
+        sending = {one.member: one.sending for one in timeline.all(ev.GroupHeartbeats, key=poll.group)}
+        return any(not sending.get(owner) for owner in owners)
+
+    def position(self, key: str) -> int:
+        """Return an offset of the partition that some group with late polls has both read up to and committed."""
+        timeline, read, committed = self._state.timeline, dict[str, int](), dict[str, int]()
+        for poll in timeline.all(ev.Poll):
+            if poll.type == OK and poll.group in self._groups and poll.records.get(key):
+                read[poll.group or ""] = poll.records[key][-1][0] + 1
+        for event in timeline.all(ev.CommitOffsets, ev.FinalOffsets):
+            if event.type == OK and isinstance(event, ev.CommitOffsets | ev.FinalOffsets) and event.offsets:
+                committed[event.key] = event.offsets.get(key, committed.get(event.key, 0))
+        return max((min(offset, committed.get(group, 0)) for group, offset in read.items()), default=0)
 
     def _may_be_overtaken(self, written: ev.Produce, previous: int) -> bool:
         """Whether retention can explain that a poll did not return this write.

@@ -31,8 +31,7 @@ def completions(events: list[Event]) -> list[tuple[str, str, str | None]]:
 def test_a_poll_joins_reads_and_a_commit_names_what_was_read() -> None:
     setup = ScriptedClient([consume("poll"), consume("commit-offsets", SECOND)])
     poll, commit = [event for event in setup.run_until(2 * SECOND) if event.type == "ok"]
-    records = {"orders-0": [[0, "p1-0"], [1, "p1-1"]]}
-    assert poll.value == {"group": "billing", "records": records, "partitions": ["orders-0", "orders-1"]}
+    assert poll.value == {"group": "billing", "records": {"orders-0": [[0, "p1-0"], [1, "p1-1"]]}}
     assert setup.broker.assignment == (("orders", 0), ("orders", 1))
     assert (commit.key, commit.epochs) == ("billing", {"coordinator_epoch": 5})
     assert commit.value == {

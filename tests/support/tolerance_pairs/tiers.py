@@ -110,6 +110,25 @@ def consumer_without_its_metadata_topic(is_outside):
     return checked(_without_remote_reads(operations, is_outside), Liveness)
 
 
+@pair(causes.NODE_MISSING, "EventuallyConsumed")
+def consumer_that_needs_remote_records(is_outside):
+    """Outside: the consumer has read and committed all remote records, and the leader withholds the local ones."""
+    right, consumer = Partition.read, {"client": 1, "group": "g", "topics": ["orders"]}
+
+    def wrong(partition, request, high_watermark):
+        response = right(partition, request, high_watermark)
+        if request.replica_id < 0 and partition._node.now_us > 19_000_000:
+            response.batches = ()
+        return response
+
+    early = [{"at": f"{time_ms}ms", "f": "poll", **consumer} for time_ms in (1500, 2500, 3000)]
+    early.append({"at": "3500ms", "f": "commit-offsets", "client": 1, "group": "g"})
+    polls = [{"at": f"{time_s}s", "f": "poll", **consumer} for time_s in (21, 22, 23)]
+    late = [*writes(20_000), {"at": "20100ms", "f": "subscribe", **consumer}, *polls]
+    with _mistake(is_outside, Partition, "read", wrong):
+        return checked(after_losing_broker_4([*writes(1000), *(early if is_outside else ()), *late], 4), Liveness)
+
+
 @pair(causes.NODE_MISSING, "EventuallyReadable")
 def final_read_of_records_that_are_only_remote(is_outside):
     """Outside: the leader still has all records on its disk, and returns none."""

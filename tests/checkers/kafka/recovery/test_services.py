@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from source_edits import Edit
 
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.workload.clients import topic_creations
@@ -72,6 +73,13 @@ def test_a_failed_service_is_reported(
     monkeypatch.setattr(owner, method, broken(getattr(owner, method)))
     found = {violation.rule for result in run(SPEC).results for violation in result.violations}
     assert rule in found
+
+
+def test_a_partition_that_a_live_member_drops_is_reported() -> None:
+    dropping = "assignment = tuple(one for one in assignment if one[1] != 1)"
+    with Edit("client.groups.classic_member:ClassicMember._take_assignment", "", dropping).applied():
+        found = {violation.rule for result in run(SPEC).results for violation in result.violations}
+    assert "EventuallyConsumed" in found
 
 
 def test_working_services_are_not_reported() -> None:
