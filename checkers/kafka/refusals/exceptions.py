@@ -73,6 +73,8 @@ def _may_lack_leader(request: FailedRequest) -> bool:
 
 def _may_wait_for_fetch(request: FailedRequest) -> bool:
     """The leader epoch is newer than `replica.fetch.wait.max.ms`. A follower first ends its pending fetch."""
+    if request.error == "DISCONNECTED" and _has_short_limit(request):
+        return False  # That is too soon for a client's request timeout.
     since_us = request.known_until_us - request.header.timing.get("replica_fetch_wait_max_us", 0)
     return any(
         len({state and (state.topic_id, state.leader_epoch) for state in request.states(log, since_us)}) > 1

@@ -123,12 +123,20 @@ def test_a_listed_error_needs_its_condition(f, error):
 
 
 @pytest.mark.parametrize(("wait_us", "rules"), [(5_700_000, []), (5_690_000, ["NoFalseRefusal"])])
-@pytest.mark.parametrize("error", ["COORDINATOR_NOT_AVAILABLE", "DISCONNECTED"])
-def test_a_commit_waits_for_an_earlier_fetch_only_after_an_election(error, wait_us, rules):
+def test_a_commit_waits_for_an_earlier_fetch_only_after_an_election(wait_us, rules):
     # The offsets topic is created 5.994 s before the last commit, and a broker has 0.3 s to learn of it.
     result = simulated()
     header = {**result.header, "timing": {**result.header["timing"], "replica_fetch_wait_max_us": wait_us}}
-    assert rules_if_last_fails(replace(result, header=header), "commit-offsets", error) == rules
+    assert rules_if_last_fails(replace(result, header=header), "commit-offsets", "COORDINATOR_NOT_AVAILABLE") == rules
+
+
+@pytest.mark.parametrize(("waited_us", "rules"), [(200_000, []), (199_999, ["NoFalseRefusal"])])
+def test_a_client_disconnects_behind_an_earlier_fetch_only_after_a_wait(waited_us, rules):
+    result = simulated()
+    header = {**result.header, "timing": {**result.header["timing"], "replica_fetch_wait_max_us": 5_700_000}}
+    asked, done = [event for event in result.events if event.f == "commit-offsets"][-2:]
+    closed = done._replace(type=INFO, error="DISCONNECTED", time_us=asked.time_us + waited_us)
+    assert broken_rules(header, [*result.events[: done.index], closed], FalseRefusals) == rules
 
 
 @pytest.mark.parametrize(("slowed", "rules"), [(2, []), (4, ["NoFalseRefusal"])])
