@@ -22,7 +22,7 @@ help:
 	@echo "make conformance-all  run all of those tests, on every release, with $(SEQUENCES) request sequences each (hours)"
 	@echo "make lint       check formatting, ruff's rules, strict types, import layers and cycles, determinism and generated pages"
 	@echo "make format     format all code with ruff"
-	@echo "make soak       run the long tests, $(SOAK_EXAMPLES) new small histories and $(SOAK_SEEDS) new seeds of each mode (about 40 minutes)"
+	@echo "make soak       run the long tests, $(SOAK_EXAMPLES) new small histories and $(SOAK_SEEDS) new seeds of each mode (fewer migrations; about 40 minutes)"
 	@echo "make soak-all   the same with 20000 histories, 2000 seeds, and all of what soak only samples (hours)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
@@ -88,6 +88,7 @@ soak-seeds: $(VENV)/.installed-dev
 	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --runs $$((($(SOAK_SEEDS) + 2) / 3)) \
 	    $(if $(SOAK_SEED),--seed $(SOAK_SEED)) || exit 1; \
 	done; done
+	$(BIN)/fencepost soak --mode migration --runs $$((($(SOAK_SEEDS) + 2) / 3)) $(if $(SOAK_SEED),--seed $(SOAK_SEED))
 
 bench: $(VENV)/.installed-dev
 	$(BIN)/python -m benchmarks

@@ -20,7 +20,7 @@ from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
-from fencepost.harness.results.terminal.own_failure import add_own_failure
+from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
@@ -98,7 +98,7 @@ def print_run(
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, figures or {})
     add_commands(screen, report.replay or "", report.run_directory, bool(report.violations))
-    if is_generated and verdict == "invalid":
+    if is_generated and (verdict == "invalid" or has_crashed(report.gaps)):
         add_own_failure(screen, report.run_directory)
     guarantees.add_rule_table(screen, result.claims)
     screen.show()

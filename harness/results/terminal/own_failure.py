@@ -1,7 +1,9 @@
 """Says what a failure means if the user has added nothing to the run, and where to report it."""
 
+from collections.abc import Iterable
 from pathlib import Path
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
@@ -19,6 +21,11 @@ def is_all_generated(spec: RunSpec, cluster: ClusterUnderTest) -> bool:
     has_own_workload = spec.workload is not None or names_own_workload(spec)
     has_own_rules = bool(spec.user_rules) or not spec.excuses
     return not (has_own_model or has_own_faults or has_own_workload or has_own_rules or cluster.is_own)
+
+
+def has_crashed(gaps: Iterable[Gap]) -> bool:
+    """Return whether a run is UNKNOWN because the model or a checker crashed."""
+    return any(gap.kind is GapKind.CRASH for gap in gaps)
 
 
 def add_own_failure(screen: Screen, run_directory: str | Path | None) -> None:

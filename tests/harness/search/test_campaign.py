@@ -253,6 +253,14 @@ def test_the_text_of_a_campaign(config, capsys):
     assert f"1 of {len(kinds_of('kraft') + kinds_of_features('kraft'))} kinds of fault, 19 controller failovers" in text
 
 
+@pytest.mark.parametrize(("kind", "is_sent"), [(GapKind.CRASH, True), (GapKind.WORKER_DIED, False)])
+def test_a_crashed_seed_is_named_as_the_file_to_send(config, capsys, kind, is_sent):
+    campaign = run_campaign(replace(config, first=5, seeds=1), quiet)
+    campaign.outcomes[5].gaps, campaign.outcomes[5].run_directory = [Gap(kind, "it failed")], "store/kraft-5"
+    campaign_output.print_campaign(campaign)
+    assert ("store/kraft-5/spec.json" in capsys.readouterr().out) is is_sent
+
+
 def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
     campaign = run_campaign(config, quiet)
     campaign_output.print_campaign(campaign, verbose=True)

@@ -34,7 +34,7 @@ from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.terminal import guarantees, output, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
-from fencepost.harness.results.terminal.own_failure import add_own_failure, is_all_generated
+from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed, is_all_generated
 from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
@@ -144,9 +144,10 @@ def print_campaign(
         output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
     output.add_model(screen, cluster, campaign.verdict)
     add_last_details(screen, campaign)
-    if campaign.verdict == "invalid" and is_all_generated(campaign.config.spec, cluster):
+    crashed = [one for one in campaign.outcomes.values() if has_crashed(one.gaps)]
+    if (campaign.verdict == "invalid" or crashed) and is_all_generated(campaign.config.spec, cluster):
         minimal = next((one.run_directory for one in smallest.values() if one.run_directory), None)
-        add_own_failure(screen, minimal or next((one.run_directory for one in campaign.found()), None))
+        add_own_failure(screen, minimal or next((one.run_directory for one in campaign.found() or crashed), None))
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show()

@@ -44,3 +44,11 @@ def test_a_failure_of_the_repaired_model_names_the_file_to_send(tmp_path, monkey
     assert Path(re.search(r"^  send +(.*)$", out, re.M)[1]).is_file()
     code, out, _ = fencepost("run", "--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL", "--store", str(tmp_path))
     assert (code, NOTE in " ".join(out.split())) == (1, False)
+
+
+def test_a_crash_of_the_repaired_model_names_the_file_to_send(tmp_path, monkeypatch, capsys):
+    with Edit("broker.groups.offsets:GroupOffsets.handle_offset_fetch", "", "raise KeyError(1)").applied():
+        code, out, _ = in_process(monkeypatch, capsys)("run", "--duration", "2s", "--store", str(tmp_path))
+    assert code not in (0, 1)
+    assert NOTE in " ".join(out.split())
+    assert Path(re.search(r"^  send +(.*)$", out, re.M)[1]).is_file()
