@@ -221,7 +221,10 @@ class ShareConsumer:
     # --- administration -----------------------------------------------------------------------------------------------
 
     def alter_offsets(self, operation: Operation) -> None:
-        """Move the start offset of all partitions of a topic, or delete their state. The request is sent once."""
+        """Move the start offset of all partitions of a topic, or delete their state.
+
+        The request is repeated only while the coordinator is loading or busy with the group.
+        """
         client, data = self._client, operation.data
         value = {"topic": data.topic, "offset": data.offset}
         client.invoke(operation, data.group, value, client.config.default_api_timeout_us)
@@ -244,8 +247,11 @@ class ShareConsumer:
         client.coordinators.note_answer(operation.data.group, broker, error)
         if error is None:
             client.complete(operation, OK)
+            return
+        client.settle(operation, GROUP_DELETION, error)
+        if error == errors.COORDINATOR_LOAD_IN_PROGRESS:
+            client.try_later(operation, self._alter, broker, operation)
         else:
-            client.settle(operation, GROUP_DELETION, error)
             client.refuse(operation, GROUP_DELETION, error)
 
 
