@@ -157,6 +157,8 @@ class SharePartition(RecordLocks):
         Each further delivery halves their number. A record gets its last attempt alone.
         """
         counts = [self.records[offset].deliveries for offset in available]
+        if max(counts) < self._suspect_deliveries:  # A strict fetch has ended before that record.
+            return available
         place, count = next(one for one in enumerate(counts) if one[1] >= self._suspect_deliveries)
         most = max(1, size >> count - self._suspect_deliveries + 1)
         last = self.config.group_share_delivery_limit - 1
