@@ -5,15 +5,33 @@ import json
 from pathlib import Path
 
 import pytest
+from checked_history import broken_rules
 
 from fencepost import run, spec_from_data
+from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 
-SPECS = sorted(Path(__file__).with_name("false_alarms").glob("*.json*"))
+FOLDER = Path(__file__).with_name("false_alarms")
+SPECS = sorted(FOLDER.glob("*.json*"))
+
+
+def result_of(path):
+    # A spec that needs most of its operations is compressed.
+    text = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
+    return run(spec_from_data(json.loads(text), path.name))
 
 
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.name.partition(".")[0])
 def test_a_former_false_alarm_is_valid(path):
-    # A spec that needs most of its operations is compressed.
-    text = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
-    result = run(spec_from_data(json.loads(text), path.name))
+    result = result_of(path)
     assert result.verdict == "valid", [violation.message for one in result.results for violation in one.violations]
+
+
+def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
+    result = result_of(FOLDER / "commit-marker-lost-after-compaction.json.gz")
+    events = [
+        event._replace(value={**event.value, "removed": []})
+        if (event.f, event.key) == ("log-compacted", "__consumer_offsets-0")
+        else event
+        for event in result.events
+    ]
+    assert "CommittedOffsetReadable" in broken_rules(result.header, events, CommittedOffsets)

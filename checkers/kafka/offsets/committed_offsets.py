@@ -12,7 +12,8 @@ it has truncated, and which no leader has committed (KAFKA-20634). The next comm
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in a loss by design.
 - A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
-  was lost in a loss by design. A replica that truncates the later record does not get the earlier one back.
+  was lost in a loss by design, or its transaction's marker was. A replica that truncates the later record does not get
+  the earlier one back.
 
 The two stores keep the commits in order. `CommitBalance` makes sure that a final read has followed each of them.
 """
@@ -32,6 +33,7 @@ from fencepost.checkers.kafka.offsets.kafka_store import KafkaStore
 from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NOT_YET_DUE
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import COMMIT
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -104,7 +106,10 @@ class CommittedOffsets(BaseChecker):
     def _is_expected_loss(self, commit: Commit, event: Event) -> bool:
         if commit.log is None or commit.entry is None:
             return False
-        return self.state.ledger.is_lost_by_design(commit.log, commit.entry, event)
+        record = self.state.transaction_logs.appended.get(commit.entry)
+        markers = [] if record is None else [one for one in record.ended_by if one.verdict == COMMIT and one.replicated]
+        entries = (commit.entry, *(marker.entry for marker in markers))
+        return any(self.state.ledger.is_lost_by_design(commit.log, entry, event) for entry in entries)
 
     def _report_lost(self, commit: Commit, later: list[Commit], fetch: Fetch) -> None:
         assert commit.ok is not None

@@ -11,6 +11,7 @@ still respond.
 *OffsetInUseNeverExpires.* Neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
 """
 
+from collections.abc import Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -147,14 +148,17 @@ class TransactionalOffsets(TransactionChecker):
                 continue
             later = [each for each in commits if each.position > commit.position]
             if (why := _why_not_stable(offset, commit, later)) is not None:
-                self._report(f"{words} with requireStable, although {why}", commit, event, partition)
+                self._report(f"{words} with requireStable, although {why}", commit, event, partition, later)
                 return
 
-    def _report(self, words: str, commit: _Commit, event: Event, partition: str) -> None:
+    def _report(self, words: str, commit: _Commit, event: Event, partition: str, later: Sequence[_Commit] = ()) -> None:
         record = commit.record
         assert record is not None
-        owner = self.state.transaction_logs.ids.get(record.producer_id, "")
-        cause = self.cause_in([record.partition.key], [owner], record.event)
+        # Once compaction has removed the record, the offset rests on the transactions that replaced it.
+        is_compacted = any(record.entry.offset in log.absent for log in record.partition.replicas.values())
+        records = [record, *(each.record for each in later if is_compacted and each.record)]
+        owners = [self.state.transaction_logs.ids.get(each.producer_id, "") for each in records]
+        cause = self.cause_in([record.partition.key], owners, record.event)
         self.report(
             STABLE,
             words,
