@@ -71,6 +71,13 @@ class KeepsDeletedTopics(ControlRequests):
         return request.is_kraft_controller and super().must_forget_other_topics(request, reply)
 
 
+class KeepsRemovedLeader(ControlRequests):
+    """Only a StopReplica ends the role of a replica that a reassignment has removed."""
+
+    def must_stop_removed_leader(self) -> bool:
+        return False
+
+
 class KeepsStrayLogs(ControlRequests):
     """A log with another topic id is never replaced."""
 
@@ -207,6 +214,18 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.8", seen=("3.9.1",)),
         harm="a broker that lost its session can list a deleted topic until it restarts",
         workaround="restart the broker",
+    ),
+    KnownBug(
+        "ZK-MISSED-REMOVAL",
+        "zk",
+        "A reassignment removes a group's coordinator, and the StopReplica is lost in a controller failover. The "
+        "broker keeps answering its members' heartbeats, while the new coordinator assigns their partitions again.",
+        "KafkaController.onPartitionReassignment, stopRemovedReplicasOfReassignedPartition of 3.9",
+        ("GroupEventuallyConverges",),
+        (KeepsRemovedLeader,),
+        releases=Affected(first="3.9", read=("3.9",)),
+        harm="two members of a group can own a partition until the old one commits",
+        workaround="restart the removed broker",
     ),
     KnownBug(
         "ZK-SKIPPED-MARKER",

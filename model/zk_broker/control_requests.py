@@ -74,6 +74,8 @@ class ControlRequests(Component):
         self._is_refused = False
         self._queue: deque[tuple[Callable[..., None], Any, Reply]] = deque()
         self._connections = NewestConnections()
+        #: The partitions that it led when a controller began to send to it, and has not heard of since.
+        self._unconfirmed: set[str] = set()
         self.controller_epoch = 0
 
     def open(self) -> None:
@@ -135,6 +137,10 @@ class ControlRequests(Component):
 
         Kafka 3.9 does that only for a KRaft controller (KAFKA-15799).
         """
+        return True
+
+    def must_stop_removed_leader(self) -> bool:
+        """Whether a leader stops when a new channel shows that its replica was removed. Kafka 3.9 goes on leading."""
         return True
 
     @fencing_check
@@ -315,9 +321,25 @@ class ControlRequests(Component):
                 deleted = self._cache.keep_only(request.all_topics)
             for topic in deleted + self._cache.update(request):
                 self._on_topic_deleted(topic)
+            if not request.is_kraft_controller:
+                self._stop_removed_leaders(request)
             self._observe_accepted(request)
         reply.send(control.UpdateMetadataResponse(error))
         self._done()
+
+    def _stop_removed_leaders(self, request: control.UpdateMetadataRequest) -> None:
+        """Make up for a StopReplica that was lost with the queue of an earlier controller or registration."""
+        manager, node_id = self._replica_manager, self._node.node_id
+        if request.all_topics is not None:
+            self._unconfirmed = {name for name, one in manager.partitions.items() if one.leader_id == node_id}
+        for state in request.partitions if self._unconfirmed else ():
+            name = f"{state.topic}-{state.partition}"
+            partition = manager.partitions.get(name) if name in self._unconfirmed else None
+            self._unconfirmed.discard(name)
+            if partition is None or partition.topic_id != state.topic_id or node_id in state.replicas:
+                continue
+            if state.leader_epoch > partition.leader_epoch and self.must_stop_removed_leader():
+                manager.stop(state.topic_id, state.partition)
 
     def _observe_deletions(self, request: control.UpdateMetadataRequest) -> None:
         announced = [state.topic for state in request.partitions if state.leader == LEADER_DURING_DELETE]
