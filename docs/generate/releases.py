@@ -39,7 +39,7 @@ _MODELS = """\
 
 | Option | The model | A failure means |
 | --- | --- | --- |
-| `--repaired`, the default | has fixes for the [known flaws](bugs.md#flaws-of-current-releases) | a risky setting, \
+| `--repaired`, the default | has fixes for most [known flaws](bugs.md#flaws-of-current-releases) | a risky setting, \
 or something new |
 | `--as-released` | has those of the release's servers, and of the ZooKeeper that it ships | mostly a known flaw, \
 which is named |

@@ -78,7 +78,7 @@ def ignore_results(outcomes: list[ZkOutcome]) -> None:
 class ZkBatch:
     """Operations of one caller whose results are returned together."""
 
-    __slots__ = ("callback", "context", "lost", "open", "operations", "outcomes", "resent", "sender")
+    __slots__ = ("callback", "context", "lost", "open", "operations", "outcomes", "resends", "resent", "sender")
 
     def __init__(
         self, operations: Sequence[zk.Operation], callback: Callable[..., None], context: tuple[Any, ...]
@@ -87,6 +87,7 @@ class ZkBatch:
         self.outcomes: list[Any] = [None] * len(operations)
         #: Whether the open operations have been sent before.
         self.resent = False
+        self.resends = True
         self.lost: list[int] = []
         self.open = len(operations)
         self.callback = callback
@@ -152,13 +153,15 @@ class KafkaZkClient:
         callback: Callable[..., None],
         *context: Any,
         sender: Sender | None = None,
+        resends: bool = True,
     ) -> None:
         """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once.
 
         sender: given by a controller's thread. It is not sent, and decides only what is recorded.
+        resends: an operation is sent again after a connection loss. Otherwise its result is CONNECTIONLOSS.
         """
         batch = ZkBatch(operations, callback, context)
-        batch.sender = sender
+        batch.sender, batch.resends = sender, resends
         for index in range(batch.open):
             self._waiting.append((batch, index))
         self._send_on()
@@ -183,7 +186,7 @@ class KafkaZkClient:
     def _answered(self, result: zk.ZkResult, batch: ZkBatch, index: int, session: ZkSession) -> None:
         if session is self._session:
             self._in_flight -= 1
-        if result.error == zk.CONNECTIONLOSS:
+        if result.error == zk.CONNECTIONLOSS and batch.resends:
             batch.lost.append(index)
         self._complete(batch, index, result)
         if self._waiting:

@@ -18,6 +18,8 @@ class ZnodeUpdate:
 
     The read may be stale, because any server of the ensemble can serve it. The write checks the znode's version, and
     starts again on a conflict. A change that returns KEEP relies on the possibly stale read.
+
+    It also starts again after a connection loss, because a recreated znode can have the same version.
     """
 
     __slots__ = ("_arguments", "_change", "_client", "_context", "_done", "_path")
@@ -51,7 +53,7 @@ class ZnodeUpdate:
         if wanted is KEEP:
             self._done(None, -1 if result.stat is None else result.stat.mzxid, *self._context)
         else:
-            self._client.request_all([self._write(wanted, result.stat)], self._on_written)
+            self._client.request_all([self._write(wanted, result.stat)], self._on_written, resends=False)
 
     def _write(self, wanted: Any, stat: zk.Stat | None) -> zk.Operation:
         if stat is None:
@@ -62,7 +64,8 @@ class ZnodeUpdate:
 
     def _on_written(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result
-        if result.error in (zk.BADVERSION, zk.NODEEXISTS) or (result.error == zk.NONODE and self._was_update(outcomes)):
+        is_gone = result.error == zk.NONODE and self._was_update(outcomes)
+        if is_gone or result.error in (zk.BADVERSION, zk.NODEEXISTS, zk.CONNECTIONLOSS):
             self.run()
         else:
             self._done(result.error, -1 if result.stat is None else result.stat.mzxid, *self._context)
