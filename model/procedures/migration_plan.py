@@ -71,6 +71,7 @@ class MigrationPlan:
         #: The brokers that the operator forgets. The key None suspends all steps.
         self._held: dict[int | None, None] = {}
         self._must_revisit = False
+        self._has_deleted_znodes = False
         #: The brokers that get step 4 instead of step 2.
         self._rushed: dict[int, None] = {}
 
@@ -163,6 +164,7 @@ class MigrationPlan:
         elif self._advance():
             self._done_nodes[self._node] = None
             self._node = None
+            self._has_deleted_znodes |= self._phases[self._phase] == DELETE
             if self._phases[self._phase] != REMOVE_ALL:  # no pause while the cluster has no controller
                 pause_us = self._pause_us()
         if not self.is_done:
@@ -239,6 +241,8 @@ class MigrationPlan:
 
     def _nodes(self, step: str) -> tuple[int, ...]:
         """Return the nodes of a phase. The first controller stands for the whole quorum."""
+        if step == DELETE and self._has_deleted_znodes:
+            return ()  # The operator has only gone back for a broker.
         controllers = self._cluster.controllers
         brokers = tuple(broker_id for broker_id in self._cluster.brokers if broker_id not in self._held)
         return brokers if step in _BROKER_STAGES else controllers[:1] if step in _QUORUM_STAGES else controllers
