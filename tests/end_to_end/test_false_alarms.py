@@ -9,6 +9,7 @@ from checked_history import broken_rules
 
 from fencepost import run, spec_from_data
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
+from fencepost.checkers.suite.registry import CHECKERS
 
 FOLDER = Path(__file__).with_name("false_alarms")
 SPECS = sorted(FOLDER.glob("*.json*"))
@@ -35,3 +36,12 @@ def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
         for event in result.events
     ]
     assert "CommittedOffsetReadable" in broken_rules(result.header, events, CommittedOffsets)
+
+
+def test_a_cut_off_isr_member_delays_no_other_follower_unless_its_epoch_is_outdated():
+    result = result_of(FOLDER / "isr-member-with-a-former-epoch.json.gz")
+    events = [
+        event._replace(value={**event.value, "broker_epochs": None}) if event.f == "isr-proposed" else event
+        for event in result.events
+    ]
+    assert "IsrBoundedTime" in broken_rules(result.header, events, *CHECKERS)

@@ -11,7 +11,8 @@ clock that passes its `Deadline`.
 an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
 *IsrBoundedTime.* A follower that is behind its leader's local log also needs the remote store and the metadata of
-tiered storage. Its limit restarts when it is rebuilt from there.
+tiered storage. Its limit restarts when it is rebuilt from there. An ISR member is needed too if the leader has only a
+former broker epoch of it.
 
 Examples of violations:
 
@@ -465,10 +466,27 @@ class DuringFaults(DeadlineChecker):
         """
         process = self.state.timeline.last(NOW, ev.BrokerState, node=clock.node)
         is_stale = process is not None and process.incarnation_id != self.state.metadata.brokers[clock.node].incarnation
-        for needs in self._with_leader(clock, [(clock.node,)], changes_isr=True):
+        for needs in self._with_leader(clock, [(clock.node, *self._outdated_members(clock))], changes_isr=True):
             since_us = max(needs.not_before_us, self._tier.catch_up_since_us(clock.key, clock.node))
             session_us = self._limits_us["brokers"] if is_stale else 0
             yield needs._replace(not_before_us=since_us, extra_us=needs.extra_us + session_us)
+
+    def _outdated_members(self, clock: Clock) -> list[int]:
+        """Return the ISR members that the leader has proposed with a former broker epoch since the clock started.
+
+        The controller refuses each proposal until they have fetched again (KIP-903).
+        """
+        metadata = self.state.metadata
+        state = metadata.partitions.get(clock.key)
+        members = metadata.brokers.keys() & (state.isr if state else ())
+        current = {node: metadata.brokers[node].broker_epoch for node in sorted(members)}
+        outdated = {
+            node
+            for proposal in self.state.timeline.later(clock.start.index, ev.IsrProposed, key=key_of(clock.key))
+            for node, epoch in zip(proposal.isr, proposal.broker_epochs or (), strict=False)
+            if node in current and epoch not in (None, -1, current[node])
+        }
+        return sorted(outdated)
 
     def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
         metadata = self.state.metadata

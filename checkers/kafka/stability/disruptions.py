@@ -11,7 +11,8 @@ gives up its leader five times a second. Every service still works at the end of
 
 *NoNeedlessDisruption.* A disruption is counted as not checked if a timeout that it depends on is too close to its
 heartbeat interval, or if the run simulates processing times: an overloaded cluster may miss its timeouts. So is the
-expulsion of a group's member that may still be asking an unsettled broker for its coordinator.
+expulsion of a group's member that may still be asking an unsettled broker for its coordinator, or whom an ACL does not
+allow to ask.
 
 *NoNeedlessDisruption.* Preferred elections, reassignments and requested changes are allowed.
 """
@@ -258,11 +259,18 @@ class Disruptions(BaseChecker):
             self.compared(NEEDLESS)
             return
         everyone = (*involved, *self.state.metadata.brokers, *self.header.brokers)
-        if self._are_settled(everyone, event, "groups") or self._had_found_coordinator(event, involved):
+        could_find = self._are_settled(everyone, event, "groups") and not self._was_lookup_denied(event, sending)
+        if could_find or self._had_found_coordinator(event, involved):
             what = f"member {event.member} was expelled from group {event.key}"
             self._report(event, what, event.node, sending.index, timeouts=("member",))
         else:
             self.skip(NEEDLESS, POSTPONED)
+
+    def _was_lookup_denied(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> bool:
+        """Whether an ACL has refused a FindCoordinator for the group since the member's last heartbeat."""
+        heard = self._heard.get((event.key, event.member), sending)
+        decisions = self.state.timeline.later(heard.index, ev.Authorised, key=f"group:{event.key}")
+        return any(not decision.allowed and decision.operation == "DESCRIBE" for decision in decisions)
 
     def _had_found_coordinator(self, event: ev.GroupMemberExpired, involved: Collection[int]) -> bool:
         """Whether a heartbeat reached the coordinator after its load, when the nodes were already settled."""

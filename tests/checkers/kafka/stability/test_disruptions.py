@@ -171,6 +171,15 @@ def test_another_broker_explains_an_expulsion_only_until_the_member_has_found_it
         assert left_out(history) == ["postponed-by-fault"]
 
 
+@pytest.mark.parametrize(("group", "is_wrong"), [("g", False), ("other", True)])
+def test_a_member_that_may_not_look_up_its_coordinator_may_be_expelled(group: str, is_wrong: bool) -> None:
+    history = cluster("kraft")
+    denial = {"principal": "User:a", "operation": "DESCRIBE", "allowed": False, "metadata_offset": 0}
+    history.observe("authorised", 2, denial, f"group:{group}")
+    expel(history)
+    assert broken(history) == ["NoNeedlessDisruption"] * is_wrong
+
+
 @pytest.mark.parametrize("ended", [0, 1])
 def test_a_fault_that_ended_early_long_ago_explains_nothing(ended: int) -> None:
     history = cluster("kraft")
