@@ -43,6 +43,9 @@ class AcceptsNonReplicas(IsrEvents):
 class _UnconditionalUpdate(ZnodeUpdate):
     """An update that writes whatever version the znode has by then."""
 
+    def must_read_after_connection_loss(self) -> bool:
+        return False
+
     def _write(self, wanted: Any, stat: zk.Stat | None) -> zk.Operation:
         return super()._write(wanted, stat) if stat is None or wanted is None else zk.SetDataOp(self._path, wanted)
 

@@ -328,7 +328,10 @@ class ControlRequests(Component):
         self._done()
 
     def _stop_removed_leaders(self, request: control.UpdateMetadataRequest) -> None:
-        """Make up for a StopReplica that was lost with the queue of an earlier controller or registration."""
+        """Make up for a StopReplica that was lost with the queue of an earlier controller or registration.
+
+        Only a leader stops and deletes its log. A removed follower keeps its log, as in Kafka.
+        """
         manager, node_id = self._replica_manager, self._node.node_id
         if request.all_topics is not None:
             self._unconfirmed = {name for name, one in manager.partitions.items() if one.leader_id == node_id}

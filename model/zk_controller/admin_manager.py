@@ -196,9 +196,13 @@ class ZkAdminManager:
 
     # --- more partitions, deletion ----------------------------------------------------------------------------------
 
+    def is_queued_for_deletion(self, topic: str) -> bool:
+        """Whether this broker's controller is deleting the topic (KafkaApis.handleCreatePartitionsRequest)."""
+        return topic in self._controller.parts.context.topics_to_be_deleted
+
     def _create_partitions(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        if arguments["name"] in self._controller.parts.context.topics_to_be_deleted:
-            done(AdminResponse(errors.INVALID_TOPIC_EXCEPTION))  # KafkaApis.handleCreatePartitionsRequest
+        if self.is_queued_for_deletion(arguments["name"]):
+            done(AdminResponse(errors.INVALID_TOPIC_EXCEPTION))
         else:
             self._client.request_all([zk.GetChildrenOp(znodes.BROKER_IDS)], self._add_partitions, arguments, done)
 

@@ -18,8 +18,6 @@ class ZnodeUpdate:
 
     The read may be stale, because any server of the ensemble can serve it. The write checks the znode's version, and
     starts again on a conflict. A change that returns KEEP relies on the possibly stale read.
-
-    It also starts again after a connection loss, because a recreated znode can have the same version.
     """
 
     __slots__ = ("_arguments", "_change", "_client", "_context", "_done", "_path")
@@ -44,6 +42,13 @@ class ZnodeUpdate:
         """Read, then write."""
         self._client.request_all([zk.GetDataOp(self._path)], self._on_read)
 
+    def must_read_after_connection_loss(self) -> bool:
+        """Whether a write without a response starts again with the read. Kafka 3.9 repeats the write (ZK-LOST-SETTING).
+
+        A recreated znode can have the old version. A stale read or a delayed first attempt can still overwrite it.
+        """
+        return True
+
     def _on_read(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result
         if result.error not in (None, zk.NONODE):
@@ -53,7 +58,8 @@ class ZnodeUpdate:
         if wanted is KEEP:
             self._done(None, -1 if result.stat is None else result.stat.mzxid, *self._context)
         else:
-            self._client.request_all([self._write(wanted, result.stat)], self._on_written, resends=False)
+            resends = not self.must_read_after_connection_loss()
+            self._client.request_all([self._write(wanted, result.stat)], self._on_written, resends=resends)
 
     def _write(self, wanted: Any, stat: zk.Stat | None) -> zk.Operation:
         if stat is None:

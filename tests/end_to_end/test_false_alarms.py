@@ -9,6 +9,7 @@ from checked_history import broken_rules
 
 from fencepost import run, spec_from_data
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
+from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.suite.registry import CHECKERS
 
 FOLDER = Path(__file__).with_name("false_alarms")
@@ -35,7 +36,8 @@ def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
         else event
         for event in result.events
     ]
-    assert "CommittedOffsetReadable" in broken_rules(result.header, events, CommittedOffsets)
+    broken = broken_rules(result.header, events, CommittedOffsets, TransactionalOffsets)
+    assert {"CommittedOffsetReadable", "StableOffsetFetch"} <= set(broken)
 
 
 def test_a_cut_off_isr_member_delays_no_other_follower_unless_its_epoch_is_outdated():

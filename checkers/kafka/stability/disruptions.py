@@ -267,10 +267,15 @@ class Disruptions(BaseChecker):
             self.skip(NEEDLESS, POSTPONED)
 
     def _was_lookup_denied(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> bool:
-        """Whether an ACL has refused a FindCoordinator for the group since the member's last heartbeat."""
+        """Whether an ACL has refused a FindCoordinator for the group since the member's last heartbeat.
+
+        If that heartbeat was authorised, only a refusal of its principal counts.
+        """
         heard = self._heard.get((event.key, event.member), sending)
-        decisions = self.state.timeline.later(heard.index, ev.Authorised, key=f"group:{event.key}")
-        return any(not decision.allowed and decision.operation == "DESCRIBE" for decision in decisions)
+        decisions = list(self.state.timeline.later(heard.index, ev.Authorised, key=f"group:{event.key}"))
+        own = next((one.principal for one in decisions if (one.index - 1, one.node) == (heard.index, heard.node)), None)
+        denied = (one for one in decisions if not one.allowed and one.operation == "DESCRIBE")
+        return any(own in (None, denial.principal) for denial in denied)
 
     def _had_found_coordinator(self, event: ev.GroupMemberExpired, involved: Collection[int]) -> bool:
         """Whether a heartbeat reached the coordinator after its load, when the nodes were already settled."""

@@ -171,10 +171,13 @@ def test_another_broker_explains_an_expulsion_only_until_the_member_has_found_it
         assert left_out(history) == ["postponed-by-fault"]
 
 
-@pytest.mark.parametrize(("group", "is_wrong"), [("g", False), ("other", True)])
-def test_a_member_that_may_not_look_up_its_coordinator_may_be_expelled(group: str, is_wrong: bool) -> None:
+@pytest.mark.parametrize(("group", "user", "is_wrong"), [("g", "a", False), ("g", "b", True), ("other", "a", True)])
+def test_a_member_that_may_not_look_up_its_coordinator_may_be_expelled(group: str, user: str, is_wrong: bool) -> None:
     history = cluster("kraft")
-    denial = {"principal": "User:a", "operation": "DESCRIBE", "allowed": False, "metadata_offset": 0}
+    history.observe("group-request", 1, {"request": 1, "api": "heartbeat", "member": "m", "instance": None}, "g")
+    decision = {"principal": "User:a", "operation": "READ", "allowed": True, "metadata_offset": 0}
+    history.observe("authorised", 1, decision, "group:g")
+    denial = {**decision, "principal": f"User:{user}", "operation": "DESCRIBE", "allowed": False}
     history.observe("authorised", 2, denial, f"group:{group}")
     expel(history)
     assert broken(history) == ["NoNeedlessDisruption"] * is_wrong
