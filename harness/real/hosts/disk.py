@@ -1,5 +1,6 @@
 """A host's disk: an in-memory file system that can be filled, hidden, wiped, or lose unsynced writes."""
 
+import contextlib
 import os
 import shutil
 import time
@@ -51,7 +52,7 @@ class MountedDisk:
 
     def mark_synced(self) -> None:
         """Treat all current data as synced, so that it survives a power loss."""
-        self._synced_sizes = {stat.st_ino: stat.st_size for stat in map(Path.stat, self._files())}
+        self._synced_sizes = {stat.st_ino: stat.st_size for stat in self._files().values()}
 
     def lose_unsynced(self, synced: Mapping[int, int]) -> None:
         """Simulate a power loss: truncate each file to its size at the last fsync or `mark_synced`.
@@ -60,14 +61,19 @@ class MountedDisk:
         synced: see `PreloadFaults.synced`.
         """
         written_back = time.time() - _WRITTEN_BACK_S
-        for file in self._files():
-            stat = file.stat()
+        for file, stat in self._files().items():
             end = synced.get(stat.st_ino, self._synced_sizes.get(stat.st_ino, 0))
             if end < stat.st_size and stat.st_mtime > written_back:
                 os.truncate(file, end)
 
-    def _files(self) -> list[Path]:
-        return [path for path in self.folder.rglob("*") if path.is_file()]
+    def _files(self) -> dict[Path, os.stat_result]:
+        """Return the status of each file, except those that a running server renames or deletes meanwhile."""
+        files = {}
+        for folder, _, names in os.walk(self.folder):
+            for name in names:
+                with contextlib.suppress(FileNotFoundError):
+                    files[Path(folder, name)] = Path(folder, name).stat()
+        return files
 
     def wipe(self) -> None:
         """Replace the disk with one that has only the files of `save_initial_files`."""
