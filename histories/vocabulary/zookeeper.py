@@ -185,7 +185,7 @@ class MigrationClaimed(Observation, f="migration-claimed", section=Section.MIGRA
 
 
 class MigrationReleased(Observation, f="migration-released", section=Section.MIGRATION):
-    """The ensemble committed the deletion of the quorum's /controller, which rolls a migration back."""
+    """The ensemble committed an operator's deletion of the quorum's /controller, which rolls a migration back."""
 
 
 class MigrationWritten(Observation, f="migration-written", section=Section.MIGRATION):

@@ -25,7 +25,7 @@ class EnsembleCommits:
         #: Whether a KRaft controller holds /controller.
         self.is_claimed = False
 
-    def on_committed(self, node: Node, transaction: txns.Transaction) -> None:
+    def on_committed(self, node: Node, transaction: txns.Transaction, is_by_operator: bool) -> None:
         """Record the transaction, unless another server has already reported it."""
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
@@ -42,7 +42,8 @@ class EnsembleCommits:
                     _observe_offset(node, change, transaction)
                     if isinstance(change, txns.CreateTxn):
                         _observe_owner(node, change.path, change.data, transaction)
-            if was_claimed and not self.is_claimed:
+            # If the quorum loses /controller in any other way, that is no rollback, and no broker may be elected.
+            if was_claimed and not self.is_claimed and is_by_operator:
                 node.observe("migration-released")
 
 

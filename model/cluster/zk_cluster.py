@@ -48,7 +48,8 @@ class ZkCluster(SimulatedCluster):
             self.servers[node_id] = self.make_broker(node_id)
 
     def _on_committed(self, server: Node, transaction: Transaction) -> None:
-        self._commits.on_committed(server, transaction)
+        is_by_operator = any(transaction.session_id in one.shell_sessions for one in self.ensemble.values())
+        self._commits.on_committed(server, transaction, is_by_operator)
         peer = self.ensemble[server.node_id].peer
         assert peer is not None
         witness_write(self.simulation, server.node_id, peer.tree, transaction)

@@ -19,6 +19,7 @@ class ZooKeeperServer(Node):
     """One of the 1 to 7 servers of an ensemble. `peer` has all in-memory state, and is None while it is stopped.
 
     on_committed: called with committed transactions. At least one server reports each of them.
+    shell_sessions: the sessions that an operator's shell has opened here. Only the recording of the history uses them.
     """
 
     def __init__(
@@ -36,6 +37,7 @@ class ZooKeeperServer(Node):
         self.ensemble = tuple(sorted(ensemble))
         self.peer: QuorumPeer | None = None
         self.on_committed: Callable[[Node, Transaction], None] | None = None
+        self.shell_sessions: set[int] = set()
 
     def on_start(self) -> None:
         """Recover from disk and look for a leader."""
@@ -107,7 +109,9 @@ class ZooKeeperServer(Node):
         peer = None if self.paused else self.peer
         if peer is None or peer.leader is None or not self.is_leading or peer.tree.get(operation.path) is None:
             return False
-        peer.leader.write_once(peer.service.new_session_id(), operation)
+        session_id = peer.service.new_session_id()
+        self.shell_sessions.add(session_id)
+        peer.leader.write_once(session_id, operation)
         return True
 
     def observe_derived_state(self) -> None:

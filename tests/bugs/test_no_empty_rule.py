@@ -71,6 +71,14 @@ def test_a_rule_counts_nothing_outside_its_modes(mode):
     assert counted <= CHECKED
 
 
+def test_an_expired_session_of_the_quorum_is_no_rollback():
+    (mistake,) = (mistake for mistake, _, rules in CASES if rules == ["SingleControllerInMigration"])
+    with mistake.edits[0].applied():
+        result = SpecRun(next(runs_for(mistake, "migration")), mistake.rules, is_search=True).result()
+    assert "migration-released" not in {event.f for event in result.events}
+    assert "SingleControllerInMigration" in {one.rule for checked in result.results for one in checked.violations}
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize(("mistake", "mode", "rules"), CASES, ids=[f"{rules[0]}-{mode}" for _, mode, rules in CASES])
 def test_the_mistake_breaks_its_rules(mistake, mode, rules):
