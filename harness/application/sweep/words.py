@@ -73,7 +73,10 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
         told = [cell for cell in marked if cell.state is State.FAILED] or marked
         key = "; ".join([f"{legend(marked)}, blank: not tried", *explanations(told, is_short=True)])
         yield from textwrap.wrap(f"({key})", _TITLE_WIDTH + _MARKS_WIDTH, initial_indent="  ", subsequent_indent="   ")
-    yield from (_line(title, _in_words(cells)) for title, cells in titled(False, "cases"))
+    for title, cells in titled(False, "cases"):
+        first, *others = textwrap.wrap(_in_words(cells), _MARKS_WIDTH, break_on_hyphens=False)
+        yield _line(title, first)
+        yield from (_line("", other) for other in others)
 
 
 def mark_of(cells: Sequence[Cell]) -> str:

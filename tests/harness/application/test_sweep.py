@@ -303,6 +303,15 @@ def test_failures_are_grouped_and_stay_on_the_screen(planned: Planned) -> None:
     assert max(map(len, lines)) <= 80
 
 
+def test_the_table_names_each_failed_scenario(planned: Planned) -> None:
+    failed = SeedOutcome(1, "invalid", violations=[reported({"rule": "R"})], extra={"restarts": 0})
+    cells = [Cell(case, failed) for case in planned.cases.values() if case.row.title == "scenario"]
+    lines = list(grid_lines(Grid(cells).rows(), None))
+    assert len(lines) > 1
+    assert max(map(len, lines)) <= 80
+    assert [cell.case.column for cell in cells if cell.case.column not in "".join(lines)] == []
+
+
 @pytest.mark.parametrize(
     ("options", "words"),
     [
