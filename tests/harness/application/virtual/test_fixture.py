@@ -8,6 +8,7 @@ import signal
 import socket
 import sys
 import threading
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from plugged_pytest import draw_less, run_pytest
 
 from fencepost.harness.application.results.summary import totals_words
 from fencepost.harness.property.context import FencepostWarning, context
+from fencepost.harness.results.runs.application_facts import ApplicationFacts
 from fencepost.histories.errors import InputError
 from fencepost.strategies import application_faults
 
@@ -216,9 +218,9 @@ def test_a_consumer_that_gets_no_record_fails_the_test(virtual_cluster, applicat
 def test_a_further_topic_that_stays_empty_is_a_warning(virtual_cluster) -> None:
     with pytest.warns(FencepostWarning, match="subscribed to refunds but received nothing"):
         run = virtual_cluster.run(consuming("orders", "refunds"))
-    about = run.result.data["application"]
+    about = ApplicationFacts(**run.result.data["application"])
     assert totals_words([about]).startswith("1 record, ")
-    assert totals_words([{**about, "acknowledged": 0}]).startswith("1 fetched record, ")
+    assert totals_words([replace(about, acknowledged=0)]).startswith("1 fetched record, ")
 
 
 @pytest.mark.soak
