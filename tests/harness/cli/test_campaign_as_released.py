@@ -164,7 +164,7 @@ def test_a_flaw_that_has_not_acted_is_not_reused() -> None:
             for row in (
                 *(("kraft", release, kind) for release in ("3.9", "4.0", "4.4") for kind in ("", TIERED)),
                 ("kraft", "4.0", TRANSACTIONS),
-                ("kraft", "4.1", SHARE),
+                ("kraft", "4.1.1", SHARE),  # In 4.1.0, deleting a topic is enough to show KAFKA-19695.
                 ("kraft", "4.4", SHARE),
                 ("zk", "3.9", ""),
                 ("zk", "3.9", TRANSACTIONS),

@@ -299,7 +299,9 @@ def test_the_feed_is_not_taken_for_a_client_that_has_survived_a_kill(fencepost: 
 
 @pytest.mark.soak
 def test_the_feed_is_not_taken_for_an_instance_in_a_rebalance(fencepost: Command) -> None:
-    first_ends = "            if os.environ['FENCEPOST_INSTANCE'] == '0': os._exit(0)\n            with open"
-    Path("app.py").write_text(SINK.replace("            with open", first_ends))
+    # The run without faults must finish, or the scenario is skipped. It leaves the file `ids`.
+    must_end = "import os\nMUST_END = os.path.exists('ids') and os.environ['FENCEPOST_INSTANCE'] == '0'\n"
+    ends = "            if MUST_END: os._exit(0)\n            with open"
+    Path("app.py").write_text(must_end + SINK.replace("            with open", ends))
     data = result_of(fencepost, *SMALL, "--feed", "orders:2/s", "--duration", "30s", "--schedule", "rebalance")
     assert data["application"]["missed_scenarios"] == ["rebalance"]
