@@ -59,6 +59,7 @@ def _print_reach(options: argparse.Namespace, parser: argparse.ArgumentParser) -
 
 def _print_mutants(options: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
     """Ctrl-C prints the results so far."""
+    start_s = cpu_used_s()
     code = LoadedCode(model_modules(tuple(options.only or [""])))
     population = code.mutants()
     mutants = _chosen(population, options, parser)
@@ -87,9 +88,9 @@ def _print_mutants(options: argparse.Namespace, parser: argparse.ArgumentParser)
                 results.append(result)
                 _progress(
                     f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs} "
-                    f"({cpu_used_s():.0f} of {60 * options.minutes} CPU-seconds used)"
+                    f"({cpu_used_s() - start_s:.0f} of {60 * options.minutes} CPU-seconds used)"
                 )
-                if cpu_used_s() >= 60 * options.minutes:
+                if cpu_used_s() - start_s >= 60 * options.minutes:
                     break
     counts = Counter(result.outcome for result in results)
     report = {
@@ -97,7 +98,7 @@ def _print_mutants(options: argparse.Namespace, parser: argparse.ArgumentParser)
         "seeds": options.seeds,
         "max_runs": options.runs,
         "population": len(population),
-        "cpu_seconds": round(cpu_used_s()),
+        "cpu_seconds": round(cpu_used_s() - start_s),
         "counts": {outcome: counts[outcome] for outcome in Outcome},
         "unusable_runs": {one.spec.name: one.problem for one in recorded if one.problem is not None},
         "mutants": list(map(_result_data, results)),

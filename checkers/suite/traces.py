@@ -101,6 +101,7 @@ _OF_SERVERS = (
         ev.LeaderStart, (ev.RaftAppend, ev.RaftHighWatermark, ev.BrokerRegistration, ev.BrokerChanged), modes=(KRAFT,)
     ),
     Trace(ev.LeaderStart, (*_OF_ZOOKEEPER, *_OF_ZK_CONTROLLER), modes=WITH_ZOOKEEPER),
+    Trace(ev.DerivedState, (ev.ZkCommitted,), lambda tree: tree.what == "znodes" and tree.offset),
     Trace(ev.LogAppend, (ev.LeaderStart,)),
     Trace(ev.LogReset, (ev.LogStart,), lambda reset: reset.log_start_offset),
     Trace(ev.RemoteRead, (ev.LocalLogStart,)),

@@ -203,6 +203,10 @@ class BrokerCaches(RowChecker):
                 node=event.node_,
             )
 
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._sent)
+
     def finish(self) -> Result:
         """Check the states that were sent. A busy KRaft controller sends them before it reports them as applied."""
         self.compared(METADATA, len(self._sent))
@@ -217,6 +221,7 @@ class BrokerCaches(RowChecker):
                     event,
                     key=key_of(partition),
                 )
+        self._sent.clear()
         return super().finish()
 
 

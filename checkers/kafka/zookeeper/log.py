@@ -445,6 +445,10 @@ class ZooKeeperLog(BaseChecker):
             )
             self._report_with_cause(DURABLE, _epoch_of(due.zxid), message, tree, (due.index,))
 
+    @property
+    def has_pending_checks(self) -> bool:
+        return bool(self._copies)
+
     def finish(self) -> Result:
         """Compare the trees. During an election, one can have transactions that are committed only later, or never."""
         for copy in self._copies:
@@ -458,6 +462,7 @@ class ZooKeeperLog(BaseChecker):
                 # The replay keeps the transactions that the ensemble has forgotten.
                 cause = self._loss if self._loss.events and self._loss.events[0] < copy.index else NO_CAUSE
                 self.report(TOTAL_ORDER, message, copy, cause=cause)
+        self._copies.clear()
         return super().finish()
 
     def _cause(self, epoch: int) -> Cause:
