@@ -27,7 +27,7 @@ pytestmark = pytest.mark.conformance
 
 @contextmanager
 def started(server: str, **keys: str) -> Iterator[LiveCluster]:
-    with providing(server):
+    with providing("mysql" if server == "mariadb" else server):
         SERVERS[server](Wanted("", None, None, ""))
     with LiveCluster(brokers=1, controllers=1, dependencies={"db": {"server": server, **keys}}) as cluster:
         yield cluster

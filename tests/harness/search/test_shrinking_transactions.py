@@ -22,5 +22,5 @@ def test_a_commit_without_its_failed_send_shrinks_to_that_send(tmp_path, capsys)
     shrunk = shrink_spec(spec, "TxnAtomicity", "run", tmp_path, 600, lambda _: None)
     (left,) = [each for each in shrunk.result.spec.workload if each["f"] == "txn"]
     assert ([step[1:] for step in left["steps"]], "timeout_us" in left) == ([["orders", 0]], False)
-    print_shrunk(shrunk)
+    print_shrunk(shrunk, verbose=True)
     assert "to orders-0, commit" in capsys.readouterr().out

@@ -41,10 +41,15 @@ def test_the_entry_that_was_never_committed_is_named_with_its_node(rule: str) ->
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("rule", ["SnapshotEquivalence", "ZkTotalOrder"])
-def test_snapshots_and_data_trees_are_compared_too(rule: str) -> None:
-    bug_id = next(name for name, bug in all_bugs().items() if rule in bug.rules)
-    assert first_of(rule, report_of(failure(bug_id)).violations).explanation.difference.entries
+def test_snapshots_are_compared_too() -> None:
+    bug_id = next(name for name, bug in all_bugs().items() if "SnapshotEquivalence" in bug.rules)
+    assert first_of("SnapshotEquivalence", report_of(failure(bug_id)).violations).explanation.difference.entries
+
+
+@pytest.mark.soak
+def test_the_data_trees_of_two_servers_are_compared_too() -> None:
+    violations = report_of(failure("ZOOKEEPER-DIRTY-SNAPSHOT")).violations
+    assert first_of("ZkTotalOrder", violations).explanation.difference.entries
 
 
 def test_a_run_that_does_not_replay_says_so_and_shows_no_entries() -> None:
