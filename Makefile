@@ -22,7 +22,7 @@ help:
 	@echo "make conformance-all  run all of those tests, on every release, with $(SEQUENCES) request sequences each (hours)"
 	@echo "make lint       check formatting, ruff's rules, strict types, import layers and cycles, determinism and generated pages"
 	@echo "make format     format all code with ruff"
-	@echo "make soak       run the long tests, $(SOAK_EXAMPLES) new small histories and $(SOAK_SEEDS) new seeds of each mode (fewer migrations; about 40 minutes)"
+	@echo "make soak       run the long tests, $(SOAK_EXAMPLES) new small histories and $(SOAK_SEEDS) new seeds of each mode (fewer migrations; over an hour)"
 	@echo "make soak-all   the same with 20000 histories, 2000 seeds, and all of what soak only samples (hours)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"

@@ -60,8 +60,8 @@ The first line counts the runs that *harmed clients*, which means that they brok
 which broke a mechanism. Every broken rule follows with a seed and its flaws, the worst first. The counts are no rates
 in production. `--json` has them under `broken`.
 
-Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads triggers
-KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:
+Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
+triggers KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:
 
 ```sh
 fencepost campaign --as-released --kafka-version 4.4 --accept known
