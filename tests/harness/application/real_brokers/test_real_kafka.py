@@ -94,7 +94,7 @@ def test_the_pipelines(program, scenario, verdict, tmp_path):
     command = [*fencepost, "exec", "--real-kafka", "--json", *options, "--", sys.executable, EXAMPLE / f"{program}.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     report = json.loads(done.stdout)
-    assert (report["verdict"], report["gaps"], report.application_facts.real_kafka) == (verdict, [], "4.4.0")
+    assert (report["verdict"], report["gaps"], report["application"]["real_kafka"]) == (verdict, [], "4.4.0")
     again = subprocess.run([*fencepost, "check", report["run_directory"]], cwd=tmp_path, capture_output=True)
     assert again.returncode == done.returncode
 
