@@ -35,7 +35,10 @@ class FaultEffect(NamedTuple):
 
     def words(self) -> str:
         """Return it as one line."""
-        return f"{self.kind}{self.hit}; {', '.join(self.followed) or 'no leader or controller changed'}"
+        # A session can expire after a short fault has ended, so a failover may still follow.
+        when = "" if has_trait(self.kind, Trait.INSTANT) else " while it lasted"
+        followed = ", ".join(self.followed) or f"no leader or controller changed{when}"
+        return f"{self.kind}{self.hit}; {followed}"
 
 
 def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list[FaultEffect]:

@@ -37,7 +37,7 @@ def test_a_line_pauses_the_active_controller_and_the_result_says_what_followed(f
 def test_an_ambiguous_target_keeps_its_meaning_and_gets_a_hint(fencepost: Command) -> None:
     Path("own.json").write_text('["pause controller for 1s"]')
     _, out, _ = fencepost("run", "--schedule", "own.json", "--duration", "4s")
-    assert "(a standby controller) at 2 s for 1 s; no leader or controller changed" in out
+    assert "(a standby controller) at 2 s for 1 s; no leader or controller changed while it lasted" in out
     assert "write `active-controller`" in out
 
 
