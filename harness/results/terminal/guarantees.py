@@ -201,13 +201,15 @@ def _balance_words(claim: Claim) -> str:
     """Return what became of the acknowledged records or commits. The numbers add up to all of them."""
     counts = claim.counts
     with_topic = min(claim.waivers[causes.DELETED_TOPIC.name], counts[Count.NOT_READ])
+    too_late = min(claim.waivers[causes.AFTER_FINAL_READ.name], counts[Count.NOT_READ] - with_topic)
     behind_tombstone = counts[Count.EXPIRED] if claim.kind == ClaimKind.COMMITTED_OFFSETS else 0
     parts = {
         "lost": counts[Count.LOST],
         "lost by design": counts[Count.EXPECTED_LOSSES],
         "expired": counts[Count.EXPIRED] - behind_tombstone,
         "deleted": with_topic + behind_tombstone,
-        "not read": counts[Count.NOT_READ] - with_topic,
+        "not read": counts[Count.NOT_READ] - with_topic - too_late,
+        "too late for the final read": too_late,
     }
     others = [f"{number:,} {words}" for words, number in parts.items() if number]
     return ", ".join([f"{counts[Count.READ_BACK]:,} read back", *others])

@@ -47,6 +47,15 @@ def test_a_total_loss_has_its_balance() -> None:
     assert claim_words(claim, has_faults=True) == "10 written, 0 read back, 10 lost by design"
 
 
+def test_the_balance_says_which_records_came_after_the_final_read() -> None:
+    claim = Claim(ClaimKind.ACKNOWLEDGED_RECORDS)
+    for reason in ("after-final-read", "after-final-read", "no-final-read"):
+        claim.count(Count.ACKNOWLEDGED)
+        claim.count(Count.NOT_READ)
+        claim.waive(reason)
+    assert claim_words(claim, has_faults=True) == "3 written, 0 read back, 1 not read, 2 too late for the final read"
+
+
 def test_acls_and_watches_are_no_comparisons_of_metadata() -> None:
     claim = Claim(ClaimKind.METADATA_CONSISTENCY)
     for rule in ("StateMachineDeterminism", "AclEnforced", "ZkWatchBeforeData"):
