@@ -41,6 +41,11 @@ def test_an_ambiguous_target_keeps_its_meaning_and_gets_a_hint(fencepost: Comman
     assert "write `active-controller`" in out
 
 
+def test_the_line_of_an_instant_fault_covers_the_rest_of_the_fault_phase(fencepost: Command) -> None:
+    _, out, _ = fencepost("run", "--fault", "clock-jump broker 1 offset=1ms", "--duration", "3s")
+    assert "at 2 s; no leader or controller changed\n" in out
+
+
 def test_the_run_is_long_enough_for_its_lines(fencepost: Command) -> None:
     _, out, _ = fencepost("run", "--fault", "kill broker 2 at 31s for 1s", "--clients", "1", "--json")
     result = json.loads(out)
