@@ -14,6 +14,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from compiler import installed_with_compiler
 from documents import python_files
 from examples_budget import spread
 from locations import ROOT
@@ -90,6 +91,12 @@ def test_an_extra_works_alone(installed: Installation, extra: str) -> None:
     output = installed.run(NEEDS[extra], (2,) if extra in ("", "wire") else (0,))
     assert extra not in ("", "wire") or '"bootstrap_servers"' in output
     assert str(installed.folder) in installed.run("python -c 'import fencepost.model as model; print(model.__file__)'")
+
+
+@installed_with_compiler
+def test_the_parts_in_c_work(installed: Installation) -> None:
+    installed.install("")
+    installed.run(shlex.join(["python", str(ROOT / ".ci" / "check-wheel")]))
 
 
 def test_the_examples_of_the_readme(installed: Installation) -> None:
