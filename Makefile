@@ -11,12 +11,14 @@ PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign quick test test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
+.PHONY: help campaign quick test test-slow slow-list test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds each of KRaft and ZooKeeper, under a minute)"
 	@echo "make quick      run the linters and a few tests of each main path (under a minute); TESTS=PATH adds more"
-	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
+	@echo "make test       run the cheap tests, and some of each main path; needs only Python (under five minutes)"
+	@echo "make test-slow  run the linters, the site and the slow tests, with one short run each of real Kafka and ZooKeeper"
+	@echo "make slow-list  measure the tests of make test, and add the slow ones to tests/slow.txt"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
 	@echo "make conformance  compare the model with real Kafka, and run each other kind of test that needs a JVM"
 	@echo "make conformance-all  run all of those tests, on every release, with $(SEQUENCES) request sequences each (hours)"
@@ -40,8 +42,14 @@ quick: lint
 	$(if $(TESTS),$(PARALLEL_PYTEST) $(TESTS))
 	grep -v '^#' tests/quick.txt | xargs $(PARALLEL_PYTEST)
 
-test: lint site
-	$(PARALLEL_PYTEST) --folder-times
+test: $(VENV)/.installed-dev
+	$(PARALLEL_PYTEST) -m "not slow" --durations 10
+
+test-slow: lint site
+	$(PARALLEL_PYTEST) -m slow --folder-times --durations 10
+
+slow-list: $(VENV)/.installed-dev
+	$(PARALLEL_PYTEST) -m "not slow" --extend-slow-list
 
 conformance: $(VENV)/.installed-dev
 	$(BIN)/python -m pytest -q -rs -m conformance
@@ -67,7 +75,7 @@ soak: soak-examples soak-tests soak-seeds
 soak-all:
 	FENCEPOST_SOAK_ALL=1 $(MAKE) soak SOAK_SEEDS=2000 SOAK_EXAMPLES=20000
 
-# Tests of `make test`, with more examples.
+# Tests that CI runs too, with more examples.
 soak-examples: $(VENV)/.installed-dev
 	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) FENCEPOST_SOAK_OUTAGE_SEEDS=$$(($(SOAK_SEEDS) / 10 + 2)) \
 	  $(BIN)/python -m pytest -q -n auto --dist loadfile tests/checkers/linearizability/test_agreement.py \

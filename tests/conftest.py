@@ -3,9 +3,10 @@
 Hypothesis draws the same on any machine and any day, and no machine is too slow for it (`make soak` draws anew).
 Text is as wide as it comes, though pytest-xdist gives its workers a width.
 
-`make test` leaves out the tests with a marker of `_LEFT_OUT`. They run if `-m` names the marker; those that need a JVM
+Plain pytest leaves out the tests with a marker of `_LEFT_OUT`. They run if `-m` names the marker; those that need a JVM
 also if FENCEPOST_CONFORMANCE is set, and the `exhaustive` ones among them only then. Two short runs, one of Kafka and
 one of ZooKeeper, have no marker. Of the seeds of a test with `sample(N)`, all but N get the marker `soak`.
+Of the remaining tests, `make test-slow` runs those that get the marker `slow`, and `make test` the others.
 """
 
 import gc
@@ -17,10 +18,11 @@ from typing import Any
 import no_local_constants  # noqa: F401
 import pytest
 from examples_budget import IS_SOAK
-from folder_times import FolderTimes
 from hypothesis import HealthCheck, settings
+from measured_costs import MeasuredCosts
 from prerequisites import MissingPrerequisites
 from sampled_seeds import surplus_seeds
+from slow_tests import slow_among
 
 from fencepost.harness.runtime.pool import Pool
 
@@ -81,15 +83,17 @@ def small_heap() -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--folder-times", action="store_true", help="print what the tests of each folder have cost")
+    parser.addoption("--extend-slow-list", action="store_true", help="add the slow tests of this run to tests/slow.txt")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(MissingPrerequisites())
-    if config.option.folder_times:
-        config.pluginmanager.register(FolderTimes())
+    if config.option.folder_times or config.option.extend_slow_list:
+        config.pluginmanager.register(MeasuredCosts())
     for marker, meaning in _LEFT_OUT.items():
         config.addinivalue_line("markers", f"{marker}: {meaning}")
-    config.addinivalue_line("markers", "sample(N): `make test` runs only N values of its parameter `seed`")
+    config.addinivalue_line("markers", "slow: `make test` leaves it to `make test-slow`")
+    config.addinivalue_line("markers", "sample(N): CI runs only N values of its parameter `seed`")
     config.addinivalue_line("markers", "explains: failing runs are explained by a replay and experiments")
     # A shell script starts background jobs with SIGINT ignored, and child processes inherit that. They do not inherit
     # a handler, so with this one every program that a test starts gets the default.
@@ -104,6 +108,8 @@ def pytest_runtest_teardown() -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by the markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in slow_among(items, config.rootpath):
+        item.add_marker("slow")
     if not IS_SOAK:
         for item in surplus_seeds([item for item in items if not any(map(item.get_closest_marker, _LEFT_OUT))]):
             item.add_marker("soak")

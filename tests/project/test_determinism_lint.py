@@ -57,6 +57,6 @@ def test_the_streams_may_import_random():
     assert determinism_lint.lint_source("import random", "model/kernel/randomness.py") == []
 
 
-@pytest.mark.soak  # `make lint`, and so `make test`, runs the same check
+@pytest.mark.soak  # `make lint`, and so CI, runs the same check
 def test_the_package_is_clean():
     assert determinism_lint.lint_folders(ROOT, ["model", "nemesis", "checkers"]) == []

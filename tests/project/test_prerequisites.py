@@ -90,5 +90,7 @@ def test_the_ci_script_uses_sudo_unless_it_is_root_and_fails_only_without_what_i
         (tmp_path / program).chmod(0o755)
     variables = {"PATH": str(tmp_path), "HOME": str(tmp_path), VARIABLE: required}
     done = subprocess.run([shutil.which("bash"), tmp_path / ".ci/run"], env=variables, capture_output=True, text=True)
-    assert (done.returncode, done.stdout) == (code, "" if code else "made test\n")
+    assert (done.returncode, done.stdout) == (code, "" if code else "made test\nmade test-slow\n")
     assert (tmp_path / "calls").read_text().split()[0] == call
+    done = subprocess.run([*done.args, "soak"], env=variables, capture_output=True, text=True)
+    assert done.stdout == ("" if code else "made soak\n")

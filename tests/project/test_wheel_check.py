@@ -26,12 +26,14 @@ runpy.run_path(check)
 """
 
 
+@pytest.mark.slow
 def test_a_whole_build_passes() -> None:
     done = subprocess.run([sys.executable, CHECK], capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
 
 
 @pytest.mark.parametrize("part", PARTS)
+@pytest.mark.slow
 def test_a_damaged_part_is_named(part: str, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.so"
     damaged.write_bytes(b"no library")

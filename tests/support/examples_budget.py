@@ -1,4 +1,4 @@
-"""How much the slow tests try: little in `make test`, more in `make soak`, and all in `make soak-all`."""
+"""How much the slow tests try: little in CI, more in `make soak`, and all in `make soak-all`."""
 
 import os
 from collections.abc import Sequence
@@ -11,7 +11,7 @@ _IS_ALL = "FENCEPOST_SOAK_ALL" in os.environ
 
 
 def examples(full: int) -> int:
-    """Return the number of examples of a property test: a quarter in `make test`."""
+    """Return the number of examples of a property test: a quarter in CI."""
     return full if IS_SOAK else full // 4
 
 

@@ -1,4 +1,4 @@
-"""Parameters of which `make test` runs only the first few, and `make soak` the rest."""
+"""Parameters of which CI runs only the first few, and `make soak` the rest."""
 
 from collections.abc import Iterable
 from typing import Any

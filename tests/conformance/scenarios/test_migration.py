@@ -1,6 +1,6 @@
 """The migration from ZooKeeper to KRaft must give the same transcript on real nodes of 3.9 and on the model.
 
-`make conformance` runs it on real nodes, which takes minutes. `make test` runs only the model, with and without bugs.
+`make conformance` runs it on real nodes, which takes minutes. CI runs only the model, with and without bugs.
 """
 
 import pytest

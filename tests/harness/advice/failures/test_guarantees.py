@@ -4,7 +4,7 @@ The guarantees are from Kafka's manual: "Replication" and "Availability and Dura
 chapter, and the descriptions of acks, min.insync.replicas and unclean.leader.election.enable. They are written here as
 arithmetic on counts of replicas, without any code of `advise`. Where the manual promises nothing, nothing is expected.
 
-`make test` runs a slice of the grid, `make soak` a larger one, and `make soak-all` all of it.
+CI runs a slice of the grid, `make soak` a larger one, and `make soak-all` all of it.
 """
 
 from functools import cache

@@ -52,6 +52,7 @@ def _picture(page: Path) -> dict[str, Any]:
     return json.loads(gzip.decompress(base64.b64decode(packed[1])))  # type: ignore[no-any-return]
 
 
+@pytest.mark.needs("chromium")
 def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, tmp_path: Path) -> None:
     history, page = _written(tmp_path / "register.jsonl", LINES), tmp_path / "page.html"
     code, out, _ = command("check", history, "--model", "register", "--report", page)

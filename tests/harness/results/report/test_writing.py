@@ -176,6 +176,7 @@ def test_an_unwritable_page_is_reported(command: Command, tmp_path: Path) -> Non
     assert (code, "the report cannot be written: No such file" in err) == (255, True)
 
 
+@pytest.mark.needs("chromium")
 def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp_path: Path) -> None:
     key = f"{HOSTILE}-0"
     run = CheckedRun(tmp_path, _results(key), Header.of({**HEADER, "mode": HOSTILE}), _zombie(key), [HOSTILE])

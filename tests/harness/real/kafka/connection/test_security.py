@@ -72,6 +72,7 @@ def test_user_and_password_are_those_of_the_login_module(tmp_path: Path) -> None
     }
 
 
+@pytest.mark.slow  # it needs openssl
 def test_certificates_in_pem_are_loaded_as_truststore_and_keystore(tmp_path: Path, certificate: Path) -> None:
     context = read_command_config(
         _config(
@@ -130,6 +131,7 @@ def test_kafkas_config_providers_supply_values(tmp_path: Path, monkeypatch: pyte
     assert (given["sasl_plain_username"], given["sasl_plain_password"]) == ("alice", "onetwo${x:y}")
 
 
+@pytest.mark.slow  # it needs openssl
 def test_pem_is_read_with_any_white_space_and_comments_and_so_is_pkcs12(tmp_path: Path, certificate: Path) -> None:
     key, chain = (
         " \\\n".join(certificate.with_name(name).read_text().splitlines()) for name in ("key.pem", "certificate.pem")
@@ -162,6 +164,7 @@ def test_pem_is_read_with_any_white_space_and_comments_and_so_is_pkcs12(tmp_path
         ("ssl.protocol=TLSv1.3", "23"),
     ],
 )
+@pytest.mark.slow  # it needs openssl
 def test_the_versions_of_tls_are_obeyed(tmp_path: Path, certificate: Path, line: str, versions: str) -> None:
     context = read_command_config(
         _config(tmp_path, "security.protocol=SSL", f"ssl.truststore.location={certificate}", line)
