@@ -1,11 +1,11 @@
 """Workloads, runs, campaigns, replay, reports and the command line.
 
-Start with `verdict/run.py`, which takes one spec to its verdict. The folders are the stages of a run:
+Start with `checked_run/run.py`, which takes one spec to its verdict. The folders are the stages of a run:
 
     simulation/spec         the input of a run, and the cluster that its seed chooses
     simulation/workload     generates the clients' operations and the faults
     simulation/execution    builds the cluster, and runs the workload, the faults and the recovery period
-    verdict                 gives the history to the checkers
+    checked_run             gives the history to the checkers
     results                 stores, explains and prints the result
 
 `cli` turns options into a spec, and `search` runs it with many seeds.

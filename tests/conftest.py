@@ -48,7 +48,7 @@ _SPAWNING = ("application", "cli", "client", "project", "runtime", "virtual")
 def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """A failing run is replayed and varied only in the tests that look at that: those with the marker `explains`."""
     if request.node.get_closest_marker("explains") is None:
-        monkeypatch.setattr("fencepost.harness.verdict.explanation.WORK", 0)
+        monkeypatch.setattr("fencepost.harness.checked_run.explanation.WORK", 0)
 
 
 @pytest.fixture(autouse=True)

@@ -18,6 +18,8 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
+from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
@@ -28,8 +30,6 @@ from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinke
 from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.explanation import explain
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.kernel.scheduler import NODE, TIME_US, Timer
 from fencepost.model.kernel.transport import Item, Transport
 

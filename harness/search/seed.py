@@ -15,6 +15,8 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.harness.checked_run.plugin_checks import SEEDS_PER_REPETITION
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
@@ -28,8 +30,6 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.shrinking.acceptance import acceptance_of
 from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
-from fencepost.harness.verdict.plugin_checks import SEEDS_PER_REPETITION
-from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories.errors import StoreError
 
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.verdict.run import run
+    from fencepost.harness.checked_run.run import run
     from fencepost.harness.results.runs.run_report import store_run
     from fencepost.harness.simulation.execution.cluster_state import ClusterState, PartitionState
     from fencepost.harness.simulation.spec.spec import RunSpec
@@ -82,7 +82,7 @@ _HOMES = {
     "StoredRun": "harness.results.debugger.stored_run",
     "open_run": "harness.results.debugger.stored_run",
     "read_history": "histories.history",
-    "run": "harness.verdict.run",
+    "run": "harness.checked_run.run",
     "spec_from_data": "harness.simulation.spec_reading",
     "store_run": "harness.results.runs.run_report",
     "HistoryResult": "harness.results.history_check",

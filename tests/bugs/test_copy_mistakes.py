@@ -14,8 +14,8 @@ from copy_mistakes.copies import COPIES, Mistake
 from copy_mistakes.entries import CHANGES, DROP, correct_run
 from copy_mistakes.scenarios import SCENARIOS, fault
 
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun, run
 
 
 class Cell(NamedTuple):

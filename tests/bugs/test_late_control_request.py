@@ -7,7 +7,7 @@ from live_cluster import HAND_ID, MS, SECOND
 from live_zk_cluster import LiveZkCluster
 from steady_workload import example_spec
 
-from fencepost.harness.verdict.run import run
+from fencepost.harness.checked_run.run import run
 from fencepost.model.protocol.zk_controller import (
     EPOCH_DURING_DELETE,
     StopReplicaRequest,

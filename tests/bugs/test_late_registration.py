@@ -7,8 +7,8 @@ from functools import cache
 
 from steady_workload import example_spec
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.verdict.run import run
 from fencepost.histories.event import Event
 from fencepost.model.bugs.catalogue import all_bugs
 

@@ -11,9 +11,9 @@ from model_mistakes import MISTAKES, Mistake
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.suite.registry import CHECKERS
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.bugs.catalogue import all_entries
 
 INVARIANTS = (

@@ -9,9 +9,9 @@ from declared_fields import differences
 from locations import ROOT
 from violation_subjects import concerns
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
-from fencepost.harness.verdict.run import run
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import guards_of
 

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.bugs.catalogue import all_bugs
 
 Faults = list[dict[str, Any]]

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from locations import ROOT
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec.spec import RunSpec, with_required_quorum
-from fencepost.harness.verdict.run import run
 
 PAGE = (ROOT / "docs" / "clusters" / "migrate.md").read_text(encoding="utf-8")
 SCHEDULE = re.findall(r"```json\n(.*?)```", PAGE.partition("## If a majority is lost")[2], re.DOTALL)[0]

@@ -7,10 +7,10 @@ import pytest
 from soak_cases import soak_after
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.migration import zookeeper_metadata
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.recorder import Recorder
 

@@ -11,10 +11,10 @@ import pytest
 from steady_workload import example_spec, with_steady_workload
 
 from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.shape import Shape
 
 

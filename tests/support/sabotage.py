@@ -11,8 +11,8 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.accounts import by_kind
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.completeness import check_completeness
-from fencepost.checkers.suite.conclusion import conclude
 from fencepost.checkers.suite.registry import CHECKERS
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 

@@ -3,10 +3,10 @@
 from functools import cache
 from typing import Any
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.shape import Shape
 
 TO_0, TO_1 = ["send", "orders", 0], ["send", "orders", 1]

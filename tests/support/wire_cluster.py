@@ -7,7 +7,7 @@ from typing import Any
 from wire_messages import request_frame, response_data
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.spec import Topic, WireSpec, wire_spec

@@ -3,10 +3,10 @@
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.schedules.schedule_file import examples, read_schedule
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.store import read_json
 from fencepost.model.configuration.shape import Shape
 

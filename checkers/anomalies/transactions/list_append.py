@@ -18,11 +18,11 @@ from typing import Any
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.analysis import AnalysisState, metered
 from fencepost.checkers.anomalies.transactions.completeness import ABORTED, not_looked_for
-from fencepost.checkers.anomalies.transactions.conclusion import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.consistency import PROCESS, VISIBILITY, forbidden
 from fencepost.checkers.anomalies.transactions.exact.levels import decide_levels
 from fencepost.checkers.anomalies.transactions.exact.problem import problem_of
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
+from fencepost.checkers.anomalies.transactions.isolation_report import DEFAULT_MODELS, IsolationReport, isolation_report
 from fencepost.checkers.anomalies.transactions.list_order import (
     Elements,
     ListOrder,
@@ -95,7 +95,7 @@ def analyse(
             )
             _check_visibility(history, graph, findings)
             _decide(order, findings, exact)
-    return conclude(findings, consistency_models, anomalies, exact=exact)
+    return isolation_report(findings, consistency_models, anomalies, exact=exact)
 
 
 def _decide(order: ListOrder, findings: AnalysisState, exact: bool) -> None:

@@ -18,7 +18,6 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.analysis import AnalysisState, metered
 from fencepost.checkers.anomalies.transactions.columns import LEVELS, Columns, Counts, NotCoveredError, is_chosen
 from fencepost.checkers.anomalies.transactions.completeness import not_looked_for
-from fencepost.checkers.anomalies.transactions.conclusion import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.consistency import (
     NO_PREFIX_ORDER,
     PROCESS,
@@ -32,6 +31,7 @@ from fencepost.checkers.anomalies.transactions.evidence import counted
 from fencepost.checkers.anomalies.transactions.exact.levels import decide_levels
 from fencepost.checkers.anomalies.transactions.exact.problem import KnownOrders, problem_of
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, EdgeReason
+from fencepost.checkers.anomalies.transactions.isolation_report import DEFAULT_MODELS, IsolationReport, isolation_report
 from fencepost.checkers.anomalies.transactions.observations import (
     INITIAL,
     Observations,
@@ -132,7 +132,7 @@ def analyse(
             if not findings.violated and (all_anomalies or len(history.possible) <= _MOST_FOR_PROPOSALS):
                 findings.notes += _proposals(history, [*requested, *implied], findings)
     if contradicted is None:
-        return conclude(findings, consistency_models, anomalies, exact=exact)
+        return isolation_report(findings, consistency_models, anomalies, exact=exact)
     return _under_assumption(contradicted, findings, consistency_models, anomalies, exact)
 
 
@@ -147,7 +147,7 @@ def _under_assumption(
     """Build the report for anomalies that count only under an implied assumption."""
     model = _IMPLIED_BY[contradicted]
     findings.notes.append(f"the anomalies rest on an assumption that {model} implies: {_PROMISES[contradicted]}")
-    report = conclude(findings, consistency_models, anomalies, exact=exact)
+    report = isolation_report(findings, consistency_models, anomalies, exact=exact)
     # The anomalies say nothing about a level that does not imply the assumption.
     report.impossible_models = [level for level in report.impossible_models if level in implying(model)]
     report.weakest_impossible = weakest(report.impossible_models)
@@ -199,7 +199,7 @@ class KernelCheck:
                 for special in self._kinds[:-1]:
                     if special in shown or self._has(special):
                         break
-        return replace(conclude(self._findings, self._levels, (), exact=True), engine="compiled")
+        return replace(isolation_report(self._findings, self._levels, (), exact=True), engine="compiled")
 
     def _require_long(self, transactions: int) -> None:
         """Raise NotCoveredError for a short history, unless the compiled engine was requested.

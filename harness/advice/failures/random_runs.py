@@ -22,9 +22,9 @@ from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.failures.scenario_run import reduced
 from fencepost.harness.advice.failures.tiering import simulated_spec
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, DataLoss, FailureOutcome
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.verdict.run import run
 from fencepost.histories.event import FAULT, OK
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

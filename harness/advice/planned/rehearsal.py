@@ -11,13 +11,13 @@ from fencepost.checkers.kafka.procedures.base_checker import STEP_KEY
 from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
 from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
 from fencepost.harness.advice.planned.change import PlannedChange
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.pool import MakePool
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.verdict.run import run
 from fencepost.histories.vocabulary import ClusterHealth, Injected
 from fencepost.histories.vocabulary.procedures import StepBegan
 from fencepost.model.procedures.steps import Action, Condition, Step

@@ -13,7 +13,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.rules import ORDER
-from fencepost.checkers.suite.conclusion import OWN_CHECKERS
+from fencepost.checkers.suite.settlement import OWN_CHECKERS
 from fencepost.harness.application.results.durations import add_durations, confirmation_lines
 from fencepost.harness.application.results.outcome_rows import add_outcomes
 from fencepost.harness.application.results.records import NO_KEY

@@ -20,7 +20,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.application.rules import VERIFIED
-from fencepost.checkers.suite.conclusion import OWN_CHECKERS
+from fencepost.checkers.suite.settlement import OWN_CHECKERS
 from fencepost.harness.application.deployment.cluster_plan import Outputs
 from fencepost.harness.application.deployment.headers import final_header
 from fencepost.harness.application.deployment.run_records import ClockRecord, LiveClusterRecord

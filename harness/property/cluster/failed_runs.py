@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import currently_in_test_context
 
+from fencepost.harness.checked_run.explanation import explain
 from fencepost.harness.property.context import context
 from fencepost.harness.results.report.writing import CheckedRun, write_report
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.runtime.frameworks.of_hypothesis import current_example, is_final
-from fencepost.harness.verdict.explanation import explain
 from fencepost.histories.errors import FencepostError
 
 if TYPE_CHECKING:

@@ -27,6 +27,7 @@ from fencepost.checkers.core.plugin_claims import change_words, plugin_gaps
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
@@ -52,7 +53,6 @@ from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.simulation.plugins.plugin import change_names, changed_words
 from fencepost.harness.simulation.spec.as_released import model_of
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line

@@ -12,7 +12,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.report_json import report_from_data
 from fencepost.harness.results.violations.reported import violations_of

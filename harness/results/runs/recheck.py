@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.results.runs.loading import damage_of, stored_report
 from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.report import RunReport

@@ -16,7 +16,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest, cluster_under_test

@@ -15,7 +15,8 @@ from typing import Self
 
 from fencepost.checkers.core.verdict import VALID
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.runtime import forking
 from fencepost.harness.search.branching.handovers import HandoverKind
 from fencepost.harness.search.branching.plan import BranchPlan
@@ -23,7 +24,6 @@ from fencepost.harness.search.branching.trace import RunTrace, Tracer
 from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.recovered import outstanding_work
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.recorder import digest

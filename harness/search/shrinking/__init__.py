@@ -12,6 +12,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
@@ -25,8 +27,6 @@ from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinke
 from fencepost.harness.simulation.execution.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.explanation import explain
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import require_code
 

@@ -19,6 +19,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import VALID
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import rules, worst_first
 from fencepost.harness.results.violations.reported import violations_of
@@ -30,7 +31,6 @@ from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
@@ -23,7 +24,6 @@ from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.faults import stream_number

@@ -13,6 +13,7 @@ from functools import lru_cache
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -28,7 +29,6 @@ from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.early_heal import healed_at
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun
 from fencepost.nemesis.core.events import SYNCED
 from fencepost.nemesis.core.faults import Fault, Trigger
 

@@ -4,7 +4,7 @@ from stored_specs import spec_named
 
 from fencepost.checkers.kafka.recovery import remaining_faults
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.verdict.run import run
+from fencepost.harness.checked_run.run import run
 
 #: The last replica of a partition of __consumer_offsets loses a COMMIT marker.
 SPEC = spec_named("lost-marker")

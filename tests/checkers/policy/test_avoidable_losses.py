@@ -6,10 +6,10 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.replica_manager import ReplicaManager

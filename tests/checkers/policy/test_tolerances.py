@@ -26,7 +26,7 @@ from fencepost.checkers.kafka.replication.logs import WEAK, Replication
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import FAULT, INFO, INVOKE, OK

@@ -3,9 +3,9 @@
 import pytest
 from partition_history import PartitionHistory
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories import vocabulary as ev
 from fencepost.nemesis.core.faults import Fault
 

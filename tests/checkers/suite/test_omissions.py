@@ -12,8 +12,8 @@ import pytest
 from sabotage import Run, verdict
 from soak_cases import soak_after
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.header import Header

@@ -10,9 +10,9 @@ from fencepost.checkers import kafka
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.checkers.suite.conclusion import OWN_CHECKERS
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.checkers.suite.settlement import OWN_CHECKERS
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.header import Header

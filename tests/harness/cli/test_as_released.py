@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -18,7 +19,6 @@ from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.as_released import as_released
-from fencepost.harness.verdict.run import run
 from fencepost.model.bugs.catalogue import all_entries
 
 _LOCKOUT = ("--schedule", "late-registration")
@@ -44,7 +44,7 @@ _CONFIRMED = {
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("fencepost.harness.verdict.explanation.WORK", 0)
+    monkeypatch.setattr("fencepost.harness.checked_run.explanation.WORK", 0)
     return in_process(monkeypatch, capsys)
 
 

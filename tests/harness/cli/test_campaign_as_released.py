@@ -9,6 +9,7 @@ from command_line import Command, in_process
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
@@ -22,7 +23,6 @@ from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.as_released import as_released
 from fencepost.harness.simulation.spec.spec import SHARE, TIERED, TRANSACTIONS, RunSpec
-from fencepost.harness.verdict.run import run
 
 _LOSS = ("campaign", "--as-released", "--kafka-version", "4.4", "--schedule", "returned-replica", "--no-shrink")
 _ONE_JOB = ("--runs", "1", "--jobs", "1")

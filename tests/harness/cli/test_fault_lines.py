@@ -7,10 +7,10 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.application.deployment.planned_faults import planned_fault
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.fault_families import INVARIANT_FAULTS, family_of
 from fencepost.nemesis.core.fault_lines import fault_line, typed_fault
 from fencepost.nemesis.core.faults import Fault

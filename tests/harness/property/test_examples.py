@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
 from plugged_pytest import run_pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.property.context import context
@@ -17,7 +18,6 @@ from fencepost.harness.property.strategies import specs as spec_strategies
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES
 from fencepost.strategies import Fault, Trigger, faults
@@ -233,7 +233,7 @@ def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.Monkey
 TESTS = """
 import pytest
 from hypothesis import Phase, example, given, settings, strategies as st
-from fencepost.harness.verdict import run
+from fencepost.harness.checked_run import run
 from fencepost.strategies import Fault, Trigger, scenarios, schedules, triggers
 from fencepost.testing import *
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from plugged_pytest import run_pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import Call, FencepostWarning, System, exercise

@@ -14,6 +14,7 @@ from command_line import in_process
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
@@ -43,7 +44,6 @@ from fencepost.harness.simulation.spec.early_heal import healed_at
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.harness.simulation.workload.clients import topic_creations
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.workload import Op

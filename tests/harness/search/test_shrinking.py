@@ -9,6 +9,7 @@ from command_line import in_process
 from reported import reported
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.cli.commands.common import shrink_output
 from fencepost.harness.results.runs.replay import replay, stored_spec
 from fencepost.harness.results.runs.run_report import store_run
@@ -33,7 +34,6 @@ from fencepost.harness.simulation.schedules.bug_reproductions import bug_reprodu
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.workload.clients import new_topic, one_write
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape

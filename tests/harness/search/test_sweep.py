@@ -12,6 +12,7 @@ from command_line import in_process
 from locations import ROOT
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState
 from fencepost.harness.results.runs.replay import stored_spec
@@ -27,7 +28,6 @@ from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.search.sweep.tracing import trace_failover
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
-from fencepost.harness.verdict.run import run
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

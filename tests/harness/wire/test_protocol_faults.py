@@ -12,7 +12,7 @@ from wire_peer import SimulatedPeer
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.simulation.execution.execution import Execution

@@ -8,10 +8,10 @@ from partition_history import KEY, PartitionHistory
 from scripted_brokers import ScriptedClient
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.effective import AS_CONFIGURED, effective_config
 from fencepost.model.configuration.properties_file import PropertyError
 from fencepost.model.protocol import errors

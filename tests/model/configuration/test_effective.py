@@ -8,11 +8,11 @@ import pytest
 from command_line import Command, in_process
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, effective_config
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.properties_file import Property, PropertyError

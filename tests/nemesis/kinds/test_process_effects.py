@@ -16,7 +16,7 @@ from cluster_under_faults import (
     spec_with_faults,
 )
 
-from fencepost.harness.verdict.run import run
+from fencepost.harness.checked_run.run import run
 
 #: The time of a failover after a session has expired: a ZooKeeper tick, or a few Raft elections.
 _SOON_US = 250_000

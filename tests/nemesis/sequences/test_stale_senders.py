@@ -8,10 +8,10 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.execution.execution import fault_timing_of
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.cluster_control import ClusterControl

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.execution.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from copy_mistakes.scenarios import SCENARIOS
-from fencepost.harness.verdict.run import SpecRun
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.model.metadata import records
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.raft import CONTROL_RECORDS

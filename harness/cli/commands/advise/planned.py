@@ -11,6 +11,7 @@ from fencepost.harness.advice.planned.migration_progress import STAGE_WORDS, bef
 from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
 from fencepost.harness.advice.wording.migration_words import WORDS
 from fencepost.harness.advice.wording.words import Section
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.advise.output import markdown_lines, print_sections
 from fencepost.harness.cli.options import typed_command
 from fencepost.harness.cluster_files.described.description import Description
@@ -26,7 +27,6 @@ from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.spec import release_defaults
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
 from fencepost.histories.text.plurals import count
 from fencepost.model.procedures.steps import Action, Step

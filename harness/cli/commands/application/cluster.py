@@ -48,7 +48,7 @@ def cluster(options: ApplicationOptions) -> int:
     from fencepost.harness.application.processes.command import TOKEN_URL
     from fencepost.harness.application.running.plan import RunCase
     from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults, reported
-    from fencepost.harness.cli.commands.application.flow import conclude
+    from fencepost.harness.cli.commands.application.flow import end_command
     from fencepost.harness.cli.commands.application.output import scenario_writers
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -96,4 +96,4 @@ def cluster(options: ApplicationOptions) -> int:
         live.result(progress).store(live.store, "cluster", live.keeps_records)
     outcome = reported(RunCase("cluster", options.seed), live.result(), time.monotonic() - began)
     result = ScenarioResults([ScenarioResult("cluster", outcome)])
-    return conclude(None, result, scenario_writers(result, has_program=False), options)
+    return end_command(None, result, scenario_writers(result, has_program=False), options)

@@ -90,24 +90,24 @@ def run_and_print(kind: CaseKind[Any, Any]) -> int:
     plan, options = kind.plan, kind.options
     check_jobs(plan, options)
     if (result := kind.run_without_reference()) is not None:
-        return conclude(plan, result, kind.writers(result), options)
+        return end_command(plan, result, kind.writers(result), options)
     # If the reference run changes files in the working directory, parallel runs would share them.
     files, showing = changed_at(), partial(progress_of_run, options, kind.is_quiet)
     with watching_footprint() if kind.measures_jobs else nullcontext() as footprint:
         watched = run_without_faults(plan, kind.reference_seed, showing, kind.is_quiet, kind.script)
     if not can_build_on(plan, watched, kind.schedules, kind.needs_work(watched)):
         alone = ScenarioResults.of_reference(plan, never_valid(plan, watched))
-        return conclude(plan, alone, scenario_writers(alone, kind.is_table), options)
+        return end_command(plan, alone, scenario_writers(alone, kind.is_table), options)
     subject = kind.subject(watched)
     if kind.measures_jobs:
         jobs, room = measured_jobs(plan, watched.result.record, footprint)
     else:
         jobs, room = possible_jobs(plan, options, files) if kind.can_run_at_once(subject) else 1, None
     result = kind.run(subject, replace(options, jobs=jobs), room)
-    return conclude(plan, result, kind.writers(result), options)
+    return end_command(plan, result, kind.writers(result), options)
 
 
-def conclude(
+def end_command(
     plan: ApplicationPlan | None, result: ExecResult[Any], writers: Writers, options: ApplicationOptions
 ) -> int:
     """Shrink the failures, write the result, and return the exit code.
@@ -124,7 +124,7 @@ def conclude(
                 reduce_cases(plan, cases, options.budget / 1_000_000, options.shrinks, watch, jobs, errors)
 
     name = "cluster" if plan is None else plan.name
-    return ending.conclude(name, result.conclusion(), writers, options, campaign, shrink, unstored)
+    return ending.end_command(name, result.conclusion(), writers, options, campaign, shrink, unstored)
 
 
 def progress_of_run(options: ApplicationOptions, is_quiet: bool, title: str | None) -> ProgressDisplay:

@@ -27,7 +27,7 @@ class Writers(NamedTuple):
     store_page: Callable[[], None] = lambda: None
 
 
-def conclude(
+def end_command(
     command: str,
     conclusion: Conclusion,
     writers: Writers,

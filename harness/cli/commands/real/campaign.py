@@ -15,7 +15,7 @@ from fencepost.harness.cli.commands.campaign import export as campaign_export
 from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.cli.commands.campaign import page as campaign_page
 from fencepost.harness.cli.commands.campaign.command import campaign_config, run_with_progress
-from fencepost.harness.cli.commands.common.ending import Writers, conclude
+from fencepost.harness.cli.commands.common.ending import Writers, end_command
 from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import RealReducer, reducer_of
@@ -57,7 +57,7 @@ def run_and_print(
 
     add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_export.junit_cases, done, {})
     writers = Writers(data, add_rows, junit_cases, store_page=store_page)
-    return conclude("real", done.conclusion(), writers, options, done, shrink)
+    return end_command("real", done.conclusion(), writers, options, done, shrink)
 
 
 def _shrink(campaign: Campaign, subject: RealSubject, budget_s: float, shrinks: bool) -> dict[str, RealReducer]:

@@ -9,6 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -26,8 +28,6 @@ from fencepost.harness.simulation.plugins.plugin import (
     plugin_options,
     waived_rules,
 )
-from fencepost.harness.verdict.explanation import explain
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.user_rule import require_code
 

@@ -48,6 +48,8 @@ def run(options: SimulationOptions) -> int:
 
 def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+    from fencepost.harness.checked_run import run as runs
+    from fencepost.harness.checked_run.explanation import explain
     from fencepost.harness.results.analysis.fault_effects import fault_effects
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run_report
@@ -62,8 +64,6 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
     from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
-    from fencepost.harness.verdict import run as runs
-    from fencepost.harness.verdict.explanation import explain
 
     spec, not_modelled = run_options.spec, run_options.not_modelled
     check_store(options.store)

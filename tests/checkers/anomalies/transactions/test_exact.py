@@ -16,10 +16,10 @@ from transaction_history import one_by_one, overlapping
 
 from benchmarks.databases import Workload, history
 from fencepost.checkers.anomalies.transactions import list_append, rw_register
-from fencepost.checkers.anomalies.transactions.conclusion import IsolationReport
 from fencepost.checkers.anomalies.transactions.consistency import models
 from fencepost.checkers.anomalies.transactions.exact import precedence, pruning
 from fencepost.checkers.anomalies.transactions.exact.levels import EXACT_LEVELS
+from fencepost.checkers.anomalies.transactions.isolation_report import IsolationReport
 from fencepost.checkers.core.budget import WorkBudget
 from fencepost.histories.pairing import Call
 

@@ -18,9 +18,9 @@ from transaction_history import SerialStore, one_by_one, overlapping
 
 from fencepost.checkers.anomalies.transactions import graph, list_append, rw_register, visibility
 from fencepost.checkers.anomalies.transactions.completeness import not_looked_for
-from fencepost.checkers.anomalies.transactions.conclusion import IsolationReport
 from fencepost.checkers.anomalies.transactions.consistency import implying, models
 from fencepost.checkers.anomalies.transactions.exact.levels import EXACT_LEVELS
+from fencepost.checkers.anomalies.transactions.isolation_report import IsolationReport
 from fencepost.checkers.core.budget import WorkBudget
 from fencepost.histories.pairing import Call
 

@@ -11,7 +11,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.voters import VoterSets
-from fencepost.harness.verdict.run import run
+from fencepost.harness.checked_run.run import run
 from fencepost.histories.header import Header
 
 SECOND = 1_000_000

@@ -7,9 +7,9 @@ import pytest
 from checked_history import broken_rules, result_of
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.model.configuration.shape import Shape
 

@@ -9,10 +9,10 @@ from checked_history import broken_rules
 from partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.replication.retention import Retention
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.event import FAULT
 from fencepost.model.broker.log_retention import LogRetention
 from fencepost.model.broker.partition import Partition

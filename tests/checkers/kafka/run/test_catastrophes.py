@@ -12,8 +12,8 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
 from fencepost.checkers.suite.registry import RULES
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream

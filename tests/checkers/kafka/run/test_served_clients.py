@@ -10,7 +10,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.verdict import NOT_APPLICABLE, UNKNOWN, VALID
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 

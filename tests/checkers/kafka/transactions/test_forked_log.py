@@ -3,7 +3,7 @@
 import pytest
 from stored_specs import spec_named
 
-from fencepost.harness.verdict.run import run
+from fencepost.harness.checked_run.run import run
 
 
 @pytest.mark.soak

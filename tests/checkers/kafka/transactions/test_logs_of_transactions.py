@@ -11,7 +11,7 @@ from transactional_run import transactional_run
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
-from fencepost.harness.verdict.run import run as simulate
+from fencepost.harness.checked_run.run import run as simulate
 from fencepost.histories.event import Event
 
 

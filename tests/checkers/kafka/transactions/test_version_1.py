@@ -10,9 +10,9 @@ from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import FindingBasis
+from fencepost.harness.checked_run import known_flaws
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.verdict import known_flaws
-from fencepost.harness.verdict.run import run
 
 
 @pytest.mark.parametrize(("bug_id", "is_named"), [("KAFKA-17754", True), ("KAFKA-6119", False)])

@@ -5,7 +5,7 @@ import pytest
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 

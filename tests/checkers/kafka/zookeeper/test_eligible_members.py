@@ -3,8 +3,8 @@
 import pytest
 from written_history import WrittenHistory
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_controller.isr_events import IsrEvents
 

@@ -10,9 +10,9 @@ from fencepost.harness.advice.assessing.changes import SettingChange
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.fixes.order import safe_order
 from fencepost.harness.advice.fixes.proposals import Proposal
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
 from fencepost.harness.simulation.spec.release_defaults import release_of, with_release_defaults
-from fencepost.harness.verdict.run import run
 
 MINIMUM = "min.insync.replicas"
 RAISE, LOWER = SettingChange(MINIMUM, "2", "1"), SettingChange(MINIMUM, "2", "3")

@@ -22,8 +22,8 @@ from fencepost.harness.advice.failures.scenarios import scenarios
 from fencepost.harness.advice.failures.scripted_run import ScriptedRun
 from fencepost.harness.advice.results.outcome import NOTHING_ACKNOWLEDGED, FailureOutcome, worse_of
 from fencepost.harness.advice.results.table import RowResult, verdict_of
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.verdict.run import run
 
 SUBJECT = AdviceSubject(replace(cluster(), duration_us=3_000_000, draw_from="kill"))
 SPEC = random_spec(SUBJECT, 1)

@@ -3,9 +3,9 @@
 import pytest
 from command_line import in_process
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.verdict.run import run
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from prompt_toolkit.output import DummyOutput
 from zombie_controller import zombie_run
 
 import fencepost
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger import terminal
@@ -27,7 +28,6 @@ from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import OBSERVATIONS

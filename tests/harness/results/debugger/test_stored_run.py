@@ -10,6 +10,7 @@ from power_loss import SMALL_SPEC
 from zombie_controller import zombie_run
 
 import fencepost
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.results.debugger import checkpoints
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs.replay import moment
@@ -17,7 +18,6 @@ from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.features import features_of
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import read_json

@@ -4,9 +4,9 @@ import pytest
 from browser import tab
 from command_line import in_process
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.terminal.guarantees import linearizability
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.verdict.run import run
 
 BUG = "ZK-LOST-SETTING"
 DRAWN = """new Promise(done => setInterval(() => {

@@ -11,9 +11,9 @@ from command_line import Command, in_process
 from power_loss import SMALL_SPEC
 
 import fencepost
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.store import read_json
 
 #: Returns a stored run with the given model fingerprint (None: without one) and changes to its spec.

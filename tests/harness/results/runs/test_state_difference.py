@@ -10,6 +10,7 @@ import pytest
 from command_line import in_process
 from documents import words
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.node_metadata import differing_entries, overlap
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
@@ -17,7 +18,6 @@ from fencepost.harness.results.runs.state_difference import add_state_difference
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.verdict.run import run
 from fencepost.model.bugs.catalogue import all_bugs
 
 

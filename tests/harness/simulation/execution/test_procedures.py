@@ -13,6 +13,7 @@ from command_line import in_process
 from soak_cases import soak_after
 from written_procedures import assert_valid, findings, spec_of, step, written
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.search.shrinking.attribution import name_flaws
@@ -21,7 +22,6 @@ from fencepost.harness.simulation.schedules.bug_reproductions import bug_reprodu
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule, procedures
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, Step

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from written_procedures import assert_valid, findings, spec_of, step, written
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import run
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.behaviours import PassiveVoter, WaitsForEveryReplica

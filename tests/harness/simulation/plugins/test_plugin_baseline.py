@@ -16,10 +16,10 @@ from plugin_runs import (
 )
 
 from fencepost import RunSpec
+from fencepost.harness.checked_run.repairs import repair_gaps
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.verdict.repairs import repair_gaps
 
 
 @pytest.fixture(autouse=True)

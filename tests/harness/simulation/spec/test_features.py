@@ -6,12 +6,12 @@ from itertools import combinations
 import pytest
 from source_edits import Edit
 
+from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import expires_offsets, with_generated_cluster
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict.run import SpecRun
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.model.zk_broker.control_requests import ControlRequests

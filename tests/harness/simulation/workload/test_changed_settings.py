@@ -2,6 +2,7 @@
 
 import pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
@@ -9,7 +10,6 @@ from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.changed_settings import SettingChanges
 from fencepost.harness.simulation.workload.clients import new_topic
-from fencepost.harness.verdict.run import run
 from fencepost.histories.workload import Op
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES
 from fencepost.model.configuration.known import MODELLED_OF_TOPICS

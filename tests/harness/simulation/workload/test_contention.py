@@ -4,13 +4,13 @@ from itertools import pairwise
 
 import pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec.operations.kinds import KINDS
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.workload.clients import one_write, topic_creations
 from fencepost.harness.simulation.workload.generation import complete
-from fencepost.harness.verdict.run import run
 from fencepost.histories.workload import Op
 from fencepost.model.broker import record_deletion
 from fencepost.model.broker.authorizer import Authorizer

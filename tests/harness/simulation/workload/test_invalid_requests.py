@@ -6,10 +6,10 @@ import pytest
 from checked_history import broken_rules
 
 from fencepost.checkers.kafka.clients import validation
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.workload.clients import topic_creations
 from fencepost.harness.simulation.workload.invalid_requests import generate_invalid_requests
-from fencepost.harness.verdict.run import run
 from fencepost.histories.recorder import Recorder
 from fencepost.model.controller import configuration_control
 from fencepost.model.controller.replication_control import ReplicationControl

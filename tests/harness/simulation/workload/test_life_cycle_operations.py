@@ -6,13 +6,13 @@ from itertools import groupby
 
 import pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.execution.execution import complete
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import Phases, phases
 from fencepost.harness.simulation.workload import life_cycle_operations as life_workload
 from fencepost.harness.simulation.workload.life_cycles import LifeCycles
-from fencepost.harness.verdict.run import run
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 

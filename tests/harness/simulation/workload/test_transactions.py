@@ -6,13 +6,13 @@ import pytest
 from command_line import spec_of
 from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.execution.execution import complete
 from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_transactions
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 

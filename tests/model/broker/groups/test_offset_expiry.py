@@ -6,8 +6,8 @@ import pytest
 from group_broker import CLICKS, CONFIG, ORDERS, Answer, loaded_broker
 from steady_workload import with_steady_workload
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.protocol.group import OffsetCommitRequest

@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.spec.operations.kinds import KINDS, OF_SHARE_GROUPS
 from fencepost.harness.simulation.spec.operations.reading import read_operation, read_written
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
-from fencepost.harness.verdict.run import run
 from fencepost.histories.errors import InputError
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.model.configuration.shape import Shape

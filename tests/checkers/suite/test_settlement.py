@@ -18,14 +18,14 @@ from fencepost.checkers.kafka.replication.logs import MATCHING
 from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
-from fencepost.checkers.suite.conclusion import conclude
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.checkers.suite.settlement import conclude
+from fencepost.harness.checked_run.run import run as simulate
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import run as simulate
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.header import Header
 

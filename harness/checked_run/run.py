@@ -13,6 +13,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, verdict_word
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.harness.checked_run.known_flaws import confirm_flaws, doubt_about
+from fencepost.harness.checked_run.online_checker import OnlineChecker
+from fencepost.harness.checked_run.plugin_checks import add_baseline, examine_plugins
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
@@ -21,9 +24,6 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
-from fencepost.harness.verdict.known_flaws import confirm_flaws, doubt_about
-from fencepost.harness.verdict.online_checker import OnlineChecker
-from fencepost.harness.verdict.plugin_checks import add_baseline, examine_plugins
 from fencepost.histories.header import Header
 
 if TYPE_CHECKING:

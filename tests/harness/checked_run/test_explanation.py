@@ -18,14 +18,14 @@ from report_data import violations_on
 from reported import reported
 from wrong_decisions import Decision, wrong_decisions
 
+from fencepost.harness.checked_run import explanation
+from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.verdict import explanation
-from fencepost.harness.verdict.explanation import explain
-from fencepost.harness.verdict.run import SpecRun, run
 from fencepost.model.bugs.catalogue import all_bugs
 
 pytestmark = pytest.mark.explains

@@ -10,6 +10,7 @@ import pytest
 from locations import ROOT
 
 from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.harness.checked_run import run as runs
 from fencepost.harness.results.analysis.coverage import coverage
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -18,7 +19,6 @@ from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.verdict import run as runs
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import HISTORY, RESULTS, SPEC, read_json
 from fencepost.model.configuration.shape import Shape

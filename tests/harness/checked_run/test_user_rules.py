@@ -11,7 +11,7 @@ from command_line import Command, in_process
 
 from fencepost import RunResult, RunSpec, Shape, open_run, run, user_rule
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.results.debugger.what_if import with_setting
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.plugins.plugin import load_plugins

@@ -8,6 +8,7 @@ from contextlib import contextmanager, redirect_stderr, suppress
 from io import StringIO
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.harness.checked_run.repairs import repair_gaps
 from fencepost.harness.results.analysis.baseline.measures import measured
 from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
 from fencepost.harness.results.runs.result import RunResult
@@ -17,7 +18,6 @@ from fencepost.harness.simulation.execution.plugin_use import acts_during_run, w
 from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.repairs import repair_gaps
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 

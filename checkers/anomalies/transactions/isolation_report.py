@@ -73,7 +73,9 @@ class IsolationReport(AnomalyReport):
         }
 
 
-def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str], *, exact: bool) -> IsolationReport:
+def isolation_report(
+    findings: AnalysisState, models: Sequence[str], also: Sequence[str], *, exact: bool
+) -> IsolationReport:
     """Build the report. An anomaly is allowed unless one of the `models` forbids it or `also` names it.
 
     exact: whether an incomplete check prevents VALID.

@@ -10,12 +10,12 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.settlement import conclude
+from fencepost.harness.checked_run.online_checker import OnlineChecker
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.harness.results.violations.explanation import ExperimentResult
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.online_checker import OnlineChecker
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import rounded_duration, seconds
 from fencepost.histories.text.plurals import count

@@ -5,6 +5,7 @@ with one variation, such as one fault less. If it passes, that fault was needed,
 runs begin to differ. A budget of simulation work limits the replay and the experiments.
 """
 
+from fencepost.harness.checked_run.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
@@ -16,7 +17,6 @@ from fencepost.harness.results.violations.reported import ReportedViolation, vio
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.verdict.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
 
 #: The work for the replay and all experiments together (see `Budget`).
 WORK = 200_000

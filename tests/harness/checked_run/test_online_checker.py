@@ -7,13 +7,13 @@ from command_line import in_process
 from steady_workload import with_steady_workload
 
 from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.verdict.run import SpecRun, run
 
 RULE = "StaleLeaderBoundedTime"
 CLEAN = RunSpec(seed=0, mode="zk", duration_us=5_000_000)
