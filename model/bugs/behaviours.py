@@ -71,9 +71,9 @@ class TiesQuorumToMetadataVersion(StorageTool):
 _STORAGE_TOOL = Affected(first="3.9", fixed=("3.9.2", "4.0.2", "4.1.1", "4.2.0"), is_always_on=True)
 
 
-def _left_out(ticket: str, old_behaviour: str, source: str, changed_in: str, first: str = "3.9") -> KnownBug:
+def _left_out(ticket: str, old_behaviour: str, source: str, changed_in: str) -> KnownBug:
     """Return a difference that is no flaw, and that the model does not follow."""
-    releases = Affected(first=first, fixed=(changed_in,))
+    releases = Affected(first="3.9", fixed=(changed_in,))
     return KnownBug(ticket, "kraft", old_behaviour, source, (), (), releases=releases, is_flaw=False)
 
 
@@ -161,13 +161,6 @@ BUGS: tuple[KnownBug, ...] = (
     ),
     _left_out(
         "KAFKA-19078", "A controller cannot add itself to the voters when it starts.", "PR apache/kafka#19589", "4.2.0"
-    ),
-    _left_out(
-        "LAST-KNOWN-LEADER",
-        "The last known leader is stored when the ISR becomes empty. Later releases store it when the leader is lost.",
-        "PR apache/kafka#20629; PartitionChangeBuilder.maybeUpdateLastKnownLeader",
-        "4.2.0",
-        first="4.0",
     ),
     _left_out("KAFKA-19774", "A log directory cannot be closed to new replicas.", "KIP-1066", "4.3.0"),
     _left_out("KAFKA-20395", "A controller cannot be unregistered.", "PR apache/kafka#22191", "4.4.0"),

@@ -123,6 +123,13 @@ class CompletesOnlyBeforeElection(PartitionChangeBuilder):
         pass
 
 
+class UnfencesBeforeOfflineReplicas(ClusterControl):
+    """A heartbeat's change of state and its failed directories are both handled on the image from before it."""
+
+    def awaits_offline_replicas(self) -> bool:
+        return False
+
+
 class CountsExpiredHeartbeats(QuorumController):
     """A heartbeat that has timed out in the queue renews the session when its turn comes."""
 
@@ -301,6 +308,20 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
         workaround="request the same reassignment again",
+    ),
+    KnownBug(
+        "FAILED-DIRECTORY-ELECTED",
+        "kraft",
+        "A replica in a failed log directory is elected. That happens if the heartbeat that unfences its broker is "
+        "the first to report the directory.",
+        "ReplicationControlManager.processBrokerHeartbeat",
+        ("LeaderBoundedTime",),
+        (UnfencesBeforeOfflineReplicas,),
+        faults=("log-directory-failure",),
+        kafka_config=(("fencepost.log.directories", "2"),),
+        releases=Affected(first="3.7", read=("4.0.0", "4.4.0")),
+        harm="a partition stays offline if a log directory fails while its broker is fenced",
+        workaround="restart that broker",
     ),
     KnownBug(
         "KAFKA-17793",

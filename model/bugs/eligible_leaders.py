@@ -9,10 +9,11 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
+from fencepost.model.controller.eligible_index import EligibleIndex, PartitionKey, clearing_record
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.metadata.image import BrokerRegistration
-from fencepost.model.metadata.records import PartitionChangeRecord
+from fencepost.model.metadata.records import NO_LEADER
 from fencepost.model.protocol.controller import AlterPartitionResponse, BrokerRegistrationRequest
 
 
@@ -33,13 +34,38 @@ class ElectsFencedLastLeader(PartitionChangeBuilder):
 class ClearsEligibleLeaders(ReplicationControl):
     """A change of min.insync.replicas clears every ELR instead of recomputing it (ClearElrRecord)."""
 
-    def minimum_isr_changes(self, topic: str, minimum: int) -> list[Any]:
-        topic_id = self._image.topics.get(topic, "")
+    def minimum_isr_changes(self, topic: str | None, minimum: int) -> list[Any]:
         return [
-            PartitionChangeRecord(topic_id, index, eligible_leader_replicas=(), last_known_elr=())
-            for index, partition in enumerate(self._image.topic_partitions(topic_id))
-            if partition.eligible_leader_replicas or partition.last_known_elr
+            clearing_record(*key)
+            for key, partition in sorted(self._image.partitions.items())
+            if topic in (None, self._image.topic_names[key[0]])
+            and (partition.eligible_leader_replicas or partition.last_known_elr)
         ]
+
+
+class KeepsClearedReplicas(EligibleIndex):
+    """The index keeps the replicas that a change of min.insync.replicas has made ineligible."""
+
+    def follows_changed_minimum(self) -> bool:
+        return False
+
+
+class LimitsMinimumByPartitionZero(ReplicationControl):
+    """The replicas of partition 0 limit min.insync.replicas for all partitions of the topic."""
+
+    def effective_minimum(self, key: PartitionKey, minimum: int) -> int:
+        return super().effective_minimum((key[0], 0), minimum)
+
+
+class StoresLeaderOfEmptyIsr(PartitionChangeBuilder):
+    """The last known leader is stored when the ISR becomes empty, even if the partition has no leader by then."""
+
+    def last_known_leader(self, leader: int, isr: tuple[int, ...] | None) -> tuple[int, ...] | None:
+        before = self._partition
+        if isr == () and before.last_known_elr != (before.leader,):
+            return (before.leader,)
+        leads = leader >= 0 or NO_LEADER not in (leader, before.leader)
+        return () if leads and before.last_known_elr else None
 
 
 class RemovedReplicaIsEligible(PartitionChangeBuilder):
@@ -107,7 +133,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ELR-CLEARED",
         "kraft",
         "Changing min.insync.replicas clears the eligible leader replicas. A partition that has no leader at that "
-        "moment never gets one again.",
+        "moment never gets one again. Any write of the cluster's default, even of the same value, clears all topics.",
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
         (ClearsEligibleLeaders,),
@@ -117,6 +143,48 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition without a leader stays offline if min.insync.replicas is changed",
         workaround="change it only while every partition has a leader",
+    ),
+    KnownBug(
+        "ELR-STALE-INDEX",
+        "kraft",
+        "A crashed broker cannot register, and each attempt makes the controller resign. The broker was an eligible "
+        "leader replica of a topic when min.insync.replicas was changed, and that topic was deleted later.",
+        "ReplicationControlManager.removeTopicElrs and handleBrokerShutdown",
+        ("EventuallyUnfenced", "NoNeedlessDisruption"),
+        (KeepsClearedReplicas,),
+        also=("IsrEventuallyConverges", "EventuallyLeaderElected", "NoStrayReplica"),
+        kafka_config=_ELR,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.0",)),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a crashed broker cannot return after min.insync.replicas was changed and a topic deleted",
+        workaround="change it only while no partition is below it",
+    ),
+    KnownBug(
+        "ELR-PARTITION-ZERO",
+        "kraft",
+        "The controller limits min.insync.replicas by the replicas of partition 0. If that has fewer than the "
+        "minimum, the other partitions get too few eligible leader replicas, and one power loss loses records.",
+        "ReplicationControlManager.getTopicEffectiveMinIsr",
+        ("NoAckedRecordLost", "LeaderCompleteness"),
+        (LimitsMinimumByPartitionZero,),
+        kafka_config=_ELR,
+        releases=Affected(first="4.0", read=("4.0", "4.4.0")),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",
+        workaround="give every partition at least min.insync.replicas replicas",
+    ),
+    KnownBug(
+        "LAST-KNOWN-LEADER",
+        "kraft",
+        "The last known leader is stored only when the ISR becomes empty. If the leader was lost before that, nobody "
+        "is stored, and the partition has no leader once its eligible replicas have crashed.",
+        "PR apache/kafka#20629; PartitionChangeBuilder.maybeUpdateLastKnownLeader",
+        ("IsrEventuallyConverges",),
+        (StoresLeaderOfEmptyIsr,),
+        kafka_config=_ELR,
+        releases=Affected(first="4.0", fixed=("4.1.1", "4.2.0")),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a partition can stay without a leader after a log directory has failed and its replicas have crashed",
     ),
     KnownBug(
         "ELR-RAISED-MINIMUM",

@@ -53,8 +53,8 @@ class AdminControl:
         """Serve a further operation."""
         self._operations[name] = handle
 
-    def forwarded(self, request: AdminRequest) -> Result:
-        """Handle a request that a broker has authorised. Raises ApiError for an unknown operation."""
+    def handle(self, request: AdminRequest) -> Result:
+        """Handle an authorised request. Raises ApiError for an unknown operation."""
         operation = self._operations.get(request.operation)
         if operation is None:
             raise ApiError(errors.INVALID_REQUEST)
@@ -62,12 +62,6 @@ class AdminControl:
 
     def is_super_user(self, request: AdminRequest) -> bool:
         return request.principal in self._super_users
-
-    def direct(self, request: AdminRequest) -> Result:
-        """Handle a request that came straight from a client. Raises ApiError CLUSTER_AUTHORIZATION_FAILED."""
-        if not self.is_super_user(request):
-            raise ApiError(errors.CLUSTER_AUTHORIZATION_FAILED)
-        return self.forwarded(request)
 
     def _create_topic(self, arguments: dict[str, Any]) -> Result:
         return _unless_validating(self._topics.create(arguments, self._cluster.heartbeats), arguments)
@@ -77,12 +71,11 @@ class AdminControl:
 
     def _alter_config(self, arguments: dict[str, Any]) -> Result:
         result = self._configuration.alter(arguments)
-        if result.records and arguments["key"] == MIN_INSYNC_REPLICAS:
-            value, is_of_topic = arguments["value"], arguments["resource_type"] == "topic"
-            topics = [arguments["resource_name"]] if is_of_topic else self._configuration.topics_with_default_minimum()
+        if result.records and arguments["key"] == MIN_INSYNC_REPLICAS and self._configuration.is_elr_enabled():
+            value = arguments["value"]
+            topic = arguments["resource_name"] if arguments["resource_type"] == "topic" else None
             minimum = self._configuration.default_min_insync_replicas() if value is None else int(value)
-            for topic in topics:
-                result.records += self._replication.minimum_isr_changes(topic, minimum)
+            result.records += self._replication.minimum_isr_changes(topic, minimum)
         return result
 
 

@@ -11,7 +11,7 @@ has applied that removal. Fencing writes the ISR changes first, so a fenced brok
 A heartbeat renews the session on arrival, because it can time out in the queue (KAFKA-15019, KAFKA-17793).
 
 Offline replicas that a heartbeat reports leave their ISRs. They cannot be elected until the broker registers again
-(KIP-858). The state of the broker then changes only with the next heartbeat.
+(KIP-858). The state of the broker then changes only with the next heartbeat; Kafka does both at once.
 
 Not modelled: the listeners of brokers. `model.procedures` checks cluster ids and features.
 """
@@ -70,6 +70,8 @@ class ClusterControl(Component):
         self._configuration = configuration
         self._replication = replication
         self.heartbeats = HeartbeatManager(self._session_us)
+        #: The last offset in the loaded snapshot. Kafka takes it for the offset of each registration in there.
+        self.snapshot_offset = -1
 
     def activate(self, now_us: int) -> None:
         """Reset the heartbeat state: the brokers' sessions start now."""
@@ -100,9 +102,9 @@ class ClusterControl(Component):
         else:
             if existing is not None:
                 self._note_live_predecessor(evidence, existing, now_us)
-            self.heartbeats.forget(request.broker_id)
             if existing is None or self.must_leave_isrs(request, existing):
                 records += self._changes_for_new_incarnation(request, existing)
+        self.heartbeats.forget(request.broker_id)
         records.append(
             RegisterBrokerRecord(
                 request.broker_id, request.incarnation_id, broker_epoch, fenced, in_controlled_shutdown
@@ -141,12 +143,12 @@ class ClusterControl(Component):
         request: BrokerRegistrationRequest,
         existing: BrokerRegistration | None,
     ) -> list[Any]:
-        """Return the ISR and ELR changes. An unregistered broker has left the ISRs already, and counts as unclean."""
+        """Return the ISR and ELR changes. An unregistered broker counts as unclean."""
         if self._configuration.is_elr_enabled() and (
             existing is None or not self.has_shut_down_cleanly(request, existing)
         ):
             return self._replication.changes_for_unclean_shutdown(request.broker_id)
-        return [] if existing is None else self._replication.changes_for_lost_broker(request.broker_id)
+        return self._replication.changes_for_lost_broker(request.broker_id)
 
     def has_shut_down_cleanly(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
         """Return whether the registered incarnation shut down cleanly: the new one then sends the old epoch."""
@@ -164,7 +166,7 @@ class ClusterControl(Component):
         broker_id = registration.broker_id
         self.heartbeats.forget(broker_id)
         record = UnregisterBrokerRecord(broker_id, registration.broker_epoch)
-        return Result([*self._replication.changes_for_lost_broker(broker_id), record], AdminResponse(None, {}))
+        return Result([*self._replication.changes_for_unregistered_broker(broker_id), record], AdminResponse(None, {}))
 
     # --- heartbeats -----------------------------------------------------------------------------------------------
 
@@ -173,6 +175,12 @@ class ClusterControl(Component):
         self.heartbeats.note_heartbeat(request.broker_id, request.broker_epoch, now_us)
         if self.renews_session_on_arrival():
             self.heartbeats.renew_session(request.broker_id, request.broker_epoch, now_us)
+
+    def note_expired_heartbeat(self, request: BrokerHeartbeatRequest) -> None:
+        """Take the metadata offset from a heartbeat that has timed out in the event queue."""
+        registration = self._image.brokers.get(request.broker_id)
+        if registration is not None and registration.broker_epoch == request.broker_epoch:
+            self.heartbeats.state(request.broker_id).metadata_offset = request.current_metadata_offset
 
     def renews_session_on_arrival(self) -> bool:
         """Return True: a heartbeat renews the session even if the controller is too busy to answer (KAFKA-15019)."""
@@ -186,17 +194,21 @@ class ClusterControl(Component):
         if registration is None or self.is_stale_heartbeat(request, registration):
             error = errors.STALE_BROKER_EPOCH
             raise ApiError(error, *(entry._replace(error=error) for entry in evidence))
-        self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
+        if not self.renews_session_on_arrival():
+            self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
         state = self.heartbeats.state(broker_id)
         current = CONTROLLED_SHUTDOWN if state.shutting_down else FENCED if registration.fenced else UNFENCED
         following = self.next_state(request, registration, current)
         records: list[Any] = []
         points: tuple[str, ...] = ()
-        if request.offline_replicas and (records := self._replication.changes_for_offline_replicas(request)):
+        offline = self._replication.changes_for_offline_replicas(request) if request.offline_replicas else []
+        if offline and following != current and self.awaits_offline_replicas():
             following = current
         if following != current:
             records, points = self._transition(registration, following)
-        state.metadata_offset = request.current_metadata_offset
+        records += offline
+        # Kafka forgets the offset when it applies a change of the broker's registration.
+        state.metadata_offset = -1 if records else request.current_metadata_offset
         if following != current:
             evidence += self._offset_evidence(request, registration, current, following)
         result, is_fenced = Result(records, None, evidence, points), following in (FENCED, SHUTDOWN_NOW)
@@ -208,6 +220,10 @@ class ClusterControl(Component):
             None, self.has_caught_up(request, registration), is_fenced, following == SHUTDOWN_NOW
         )
         return result
+
+    def awaits_offline_replicas(self) -> bool:
+        """Return whether a broker's state changes only after its newly failed replicas are in the image."""
+        return True
 
     @fencing_check
     def is_stale_heartbeat(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
@@ -235,7 +251,7 @@ class ClusterControl(Component):
 
     def has_caught_up(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
         """Return whether the broker has applied its registration. A busy log does not move that goal (KAFKA-13959)."""
-        return request.current_metadata_offset >= registration.registration_offset
+        return request.current_metadata_offset >= max(registration.registration_offset, self.snapshot_offset)
 
     def _lowest_active_offset(self) -> int:
         """The lowest metadata offset that an active broker reported."""
@@ -309,8 +325,10 @@ class ClusterControl(Component):
             return Result(response=False)
         broker_id, broker_epoch = session
         registration = self._image.brokers.get(broker_id)
-        if registration is None or registration.broker_epoch != broker_epoch or registration.fenced:
+        if registration is None or registration.broker_epoch != broker_epoch:
             return Result(response=True)
+        if registration.fenced:  # Kafka also repeats the record that has fenced it
+            return Result(self._replication.changes_for_lost_broker(broker_id), True)
         self.heartbeats.state(broker_id).controlled_shutdown_offset = -1
         evidence = self._fencing_evidence(broker_id, broker_epoch, now_us)
         return Result(self._fence(registration), True, (evidence,), ("controller.fenced-broker",))

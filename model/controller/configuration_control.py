@@ -95,7 +95,8 @@ class ConfigurationControl:
             return refused(error)
         if resource_type == "topic" and not self._keeps_tiering_valid(resource_name, key, value):
             return refused(errors.INVALID_CONFIG)
-        if self._image.config(resource_type, resource_name, key) == value:
+        # A broker's setting is written even if it is unchanged, so that brokers read a key store again.
+        if resource_type != "broker" and self._image.config(resource_type, resource_name, key) == value:
             return Result(response=AdminResponse(None))
         return Result([ConfigRecord(resource_type, resource_name, key, value)], AdminResponse(None))
 

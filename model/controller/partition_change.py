@@ -8,6 +8,7 @@ During a migration every ISR shrink raises the leader epoch, because ZooKeeper-m
 newer one (KAFKA-15109). Before metadata.version 3.6, which is not modelled, every shrink did.
 """
 
+from fencepost.model.controller.result import ControllerFault
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.leader_election import Election, LeaderElection
 from fencepost.model.metadata.records import NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord
@@ -87,7 +88,7 @@ class PartitionChangeBuilder:
             _changed(self.target_removing, before.removing_replicas),
             recovery_state,
             _changed(elr, before.eligible_leader_replicas),
-            self._last_known_leader(leader, isr),
+            self.last_known_leader(leader, isr) if self._elr_enabled else None,
         )
         return None if _is_no_op(record) else record
 
@@ -179,8 +180,14 @@ class PartitionChangeBuilder:
     def _first_clean(self, candidates: tuple[int, ...]) -> tuple[int, bool] | None:
         for replica in candidates:
             if self._is_valid_new_leader(replica):
+                self._check_assigned(replica)
                 return replica, False
         return None
+
+    def _check_assigned(self, replica: int) -> None:
+        """Raise ControllerFault if a live candidate is no replica yet. Kafka asks for its log directory."""
+        if replica in self._acceptable and replica not in self._partition.replicas:
+            raise ControllerFault(f"broker {replica} has no replica of {self._topic}-{self._index}")
 
     def _is_valid_new_leader(self, replica: int) -> bool:
         eligible = replica in self.target_isr or (not self.target_isr and replica in self._target_elr)
@@ -191,6 +198,9 @@ class PartitionChangeBuilder:
         if not self._elr_enabled or self.target_isr or self._target_elr or len(self._partition.last_known_elr) != 1:
             return None
         leader = self._partition.last_known_elr[0]
+        if not self.stays_replica(leader):
+            return None
+        self._check_assigned(leader)
         return (leader, True) if self.may_lead_again(leader) else None
 
     def may_lead_again(self, replica: int) -> bool:
@@ -219,18 +229,16 @@ class PartitionChangeBuilder:
         """Return whether the broker is a replica after this change. Kafka lacks this check (ELR-REMOVED-REPLICA)."""
         return replica in self.target_replicas
 
-    def _last_known_leader(self, leader: int, isr: tuple[int, ...] | None) -> tuple[int, ...] | None:
+    def last_known_leader(self, leader: int, isr: tuple[int, ...] | None) -> tuple[int, ...] | None:
         """Return the new LastKnownElr, or None if it is unchanged.
 
-        It is set to the leader when the ISR becomes empty, and cleared when the partition has a leader again.
+        It is set when the partition loses its leader, and cleared when it has one again.
+        leader, isr: as in the change record.
         """
         before = self._partition
-        if not self._elr_enabled:
-            return None
-        if isr == () and before.last_known_elr != (before.leader,) and before.leader != NO_LEADER:
+        if leader == NO_LEADER and not before.last_known_elr:
             return (before.leader,)
-        leads = leader >= 0 or (leader == NO_LEADER_CHANGE and before.leader != NO_LEADER)
-        return () if leads and before.last_known_elr else None
+        return () if leader >= 0 and before.last_known_elr else None
 
 
 def contains_all(replicas: tuple[int, ...], wanted: tuple[int, ...]) -> bool:

@@ -13,16 +13,13 @@ the Raft replica. The model differs from Kafka in two ways:
 """
 
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.controller.admin_control import AdminControl
-from fencepost.model.controller.client_control import AclControl, ClientControl
+from fencepost.model.controller.decisions import ExpiredHeartbeat
 from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.controller.result import ApiError, Result
 from fencepost.model.controller.state_machine import ControllerStateMachine
-from fencepost.model.controller.topic_control import TopicControl
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.metadata.placement import Placement
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminRequest,
@@ -50,17 +47,6 @@ class QuorumController(ControllerStateMachine):
 
     def __init__(self, node: Node, config: KafkaConfig, raft: MetadataQuorum, composer: Composer) -> None:
         super().__init__(node, config, raft, composer)
-        stream = node.simulation.streams(f"controller {node.node_id}")
-        topics = TopicControl(config, self.image, self.replication, stream, node.simulation.shared(Placement))
-        self._admin = AdminControl(
-            config,
-            self.cluster,
-            topics,
-            self.replication,
-            self.configuration,
-            composer(AclControl)(self.image),
-            composer(ClientControl)(self.image),
-        )
         self._late = composer(LateRequests)()
         self._known_epoch = -1
         node.handlers.update(
@@ -102,25 +88,33 @@ class QuorumController(ControllerStateMachine):
             return
         now_us = self._node.now_us
         if self.is_active:
-            self.cluster.note_heartbeat(request, now_us)
+            self._decisions.note_heartbeat(request)
         deadline_us = now_us + self._config.broker_heartbeat_interval_us // 2
-        self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
+        self.queue.append(self._on_heartbeat, request, reply, deadline_us, self.controller_epoch)
+
+    def _on_heartbeat(
+        self, request: BrokerHeartbeatRequest, reply: Reply, deadline_us: int, arrival_epoch: int
+    ) -> None:
+        if arrival_epoch == self.controller_epoch:
+            self._write(BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
+        else:  # it has started no session, so it must not unfence the broker
+            reply.send(BrokerHeartbeatResponse(errors.NOT_CONTROLLER))
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         if self._leads and self._late.is_late_proposal(request, reply):
             reply.reject()
         else:
-            self.queue.append(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
+            self.queue.append(self._write, AlterPartitionResponse, reply, self._decide, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
-        self.queue.append(self._write, AllocateProducerIdsResponse, reply, self.cluster.allocate_producer_ids, request)
+        self.queue.append(self._write, AllocateProducerIdsResponse, reply, self._decide, request)
 
     def handle_admin(self, request: AdminRequest, reply: Reply) -> None:
         """Handle an admin request that a client sent directly."""
         if request.operation in _RAFT_OPERATIONS and self._admin.is_super_user(request):
             self._handle_raft_request(request, reply)
         else:
-            self.queue.append(self._write, AdminResponse, reply, self._admin.direct, request)
+            self.queue.append(self._write, AdminResponse, reply, self._decide_direct, request)
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
         """Handle an admin request that a broker has authorised and forwarded."""
@@ -129,7 +123,7 @@ class QuorumController(ControllerStateMachine):
         elif request.request.operation in _RAFT_OPERATIONS:
             self._handle_raft_request(request.request, reply)
         else:
-            self.queue.append(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
+            self.queue.append(self._write, AdminResponse, reply, self._decide, request.request)
 
     def _handle_raft_request(self, request: AdminRequest, reply: Reply) -> None:
         """Pass a request to the Raft replica, bypassing the event queue (ControllerApis.handleRaftRequest).
@@ -157,12 +151,15 @@ class QuorumController(ControllerStateMachine):
         return AdminResponse(None, {**quorum, "end_offsets": raft.voter_end_offsets})
 
     def _register_broker(self, request: BrokerRegistrationRequest) -> Result:
-        return self.cluster.register_broker(request, self.next_write_offset, self._node.now_us)
+        return self._decide(request)
 
     def _process_heartbeat(self, request: BrokerHeartbeatRequest, deadline_us: int) -> Result:
-        if self._node.now_us > deadline_us:
-            raise ApiError(errors.REQUEST_TIMED_OUT)
-        return self.cluster.process_heartbeat(request, self._node.now_us)
+        return self._decide(ExpiredHeartbeat(request) if self._node.now_us > deadline_us else request)
+
+    def _decide_direct(self, request: AdminRequest) -> Result:
+        if not self._admin.is_super_user(request):
+            raise ApiError(errors.CLUSTER_AUTHORIZATION_FAILED)
+        return self._decide(request)
 
 
 def _answer_change(error: str | None, reply: Reply) -> None:

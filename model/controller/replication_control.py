@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.controller.configuration_control import ConfigurationControl
+from fencepost.model.controller.eligible_index import EligibleIndex, PartitionKey
 from fencepost.model.controller.partition_change import (
     ONLINE,
     PREFERRED,
@@ -20,7 +21,7 @@ from fencepost.model.controller.partition_change import (
     UNCLEAN,
     PartitionChangeBuilder,
 )
-from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.controller.result import ApiError, ControllerFault, Evidence, Result, refused
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.fencing_checks import fencing_check
@@ -38,8 +39,6 @@ from fencepost.model.protocol.controller import (
 
 NO_BROKER = -1
 
-PartitionKey = tuple[str, int]
-
 
 class ReplicationControl(Component):
     """Reads the optimistic image. Every method returns records or a `Result`, and changes nothing."""
@@ -52,6 +51,7 @@ class ReplicationControl(Component):
         self._image = image
         self._configuration = configuration
         self._composer = composer
+        self.eligible = composer(EligibleIndex)()
 
     # --- finding partitions -----------------------------------------------------------------------------------------
 
@@ -60,9 +60,11 @@ class ReplicationControl(Component):
         return sorted(key for key, partition in self._image.partitions.items() if broker_id in partition.isr)
 
     def partitions_with_eligible_leader(self, broker_id: int) -> list[PartitionKey]:
-        """Partitions whose eligible leader replicas hold the broker, in a stable order."""
-        partitions = self._image.partitions
-        return sorted(key for key, partition in partitions.items() if broker_id in partition.eligible_leader_replicas)
+        """Partitions in which the broker is eligible, in a stable order. Raises ControllerFault for a deleted one."""
+        keys = self.eligible.partitions_of(broker_id)
+        if any(key not in self._image.partitions for key in keys):
+            raise ControllerFault(f"broker {broker_id} is indexed as an eligible leader replica of a deleted topic")
+        return keys
 
     def partitions_without_leader(self) -> list[PartitionKey]:
         """Partitions without a leader, in a stable order."""
@@ -93,8 +95,13 @@ class ReplicationControl(Component):
 
     def changes_for_unclean_shutdown(self, broker_id: int) -> list[Any]:
         """With eligible leader replicas: a broker that did not shut down cleanly leaves every ISR and ELR (KIP-966)."""
-        keys = sorted({*self.partitions_with_isr_member(broker_id), *self.partitions_with_eligible_leader(broker_id)})
+        keys = sorted(self.partitions_with_isr_member(broker_id) + self.partitions_with_eligible_leader(broker_id))
         return self._leader_and_isr_updates(keys, unclean=broker_id)
+
+    def changes_for_unregistered_broker(self, broker_id: int) -> list[Any]:
+        """Remove a broker from every ISR. It stays eligible, but those partitions are looked at again."""
+        keys = self.partitions_with_eligible_leader(broker_id)
+        return self.changes_for_lost_broker(broker_id) + self._leader_and_isr_updates(keys, remove=broker_id)
 
     def changes_for_offline_replicas(self, request: BrokerHeartbeatRequest) -> list[Any]:
         """Remove the newly reported replicas of failed log directories from their ISRs (handleDirectoriesOffline)."""
@@ -103,7 +110,8 @@ class ReplicationControl(Component):
         new = [key for key in request.offline_replicas if key not in known]
         if not new:
             return []
-        keys = [key for key in self.partitions_with_isr_member(broker_id) if key in new]
+        partitions = self._image.partitions
+        keys = sorted(key for key in new if key in partitions and broker_id in partitions[key].replicas)
         return [*self._leader_and_isr_updates(keys, remove=broker_id), OfflineReplicasRecord(broker_id, (*known, *new))]
 
     def changes_for_unfenced_broker(self, broker_id: int) -> list[Any]:
@@ -308,7 +316,10 @@ class ReplicationControl(Component):
             self._retarget(builder, self._image.partitions[key], tuple(replicas))
         if error is not None:
             return refused(error)
-        record = builder.build()
+        try:
+            record = builder.build()
+        except ControllerFault:  # Kafka catches it for each partition of this request
+            return refused(errors.UNKNOWN_SERVER_ERROR)
         return Result([] if record is None else [record], AdminResponse(None, {"topic_id": key[0]}))
 
     def _retarget(
@@ -341,7 +352,7 @@ class ReplicationControl(Component):
             return errors.NO_REASSIGNMENT_IN_PROGRESS
         replicas = tuple(replica for replica in partition.replicas if replica not in partition.adding_replicas)
         isr = tuple(replica for replica in partition.isr if replica not in partition.adding_replicas)
-        if not isr and not self._may_elect_uncleanly(key):
+        if not isr and not (replicas and self._may_elect_uncleanly(key)):
             return errors.INVALID_REPLICA_ASSIGNMENT
         builder.target_replicas = replicas
         builder.target_isr = isr or replicas[:1]
@@ -350,14 +361,20 @@ class ReplicationControl(Component):
 
     # --- shared -----------------------------------------------------------------------------------------------------
 
-    def minimum_isr_changes(self, topic: str, minimum: int) -> list[Any]:
-        """Return the ELR changes that a new min.insync.replicas of the topic causes."""
-        topic_id = self._image.topics.get(topic)
-        if topic_id is None or not self._configuration.is_elr_enabled():
-            return []
+    def minimum_isr_changes(self, topic: str | None, minimum: int) -> list[Any]:
+        """Return the ELR changes that a new min.insync.replicas causes. Without a topic, it is the cluster's."""
+        topics = self._configuration.topics_with_default_minimum() if topic is None else [topic]
+        return [record for name in topics for record in self._changes_for_minimum(name, minimum)]
+
+    def effective_minimum(self, key: PartitionKey, minimum: int) -> int:
+        """Limit min.insync.replicas by the partition's replicas, as its leader does. Kafka takes partition 0's."""
+        return min(minimum, len(self._image.partitions[key].replicas))
+
+    def _changes_for_minimum(self, topic: str, minimum: int) -> list[Any]:
+        topic_id = self._image.topics.get(topic, "")
         acceptable, records = self._active_brokers(), []
         for index, partition in enumerate(self._image.topic_partitions(topic_id)):
-            effective = min(minimum, len(partition.replicas))
+            effective = self.effective_minimum((topic_id, index), minimum)
             online = self._online(acceptable, (topic_id, index))
             builder = self._composer(PartitionChangeBuilder)(
                 self._leaders, topic, (topic_id, index), partition, online, effective, True
@@ -379,7 +396,7 @@ class ReplicationControl(Component):
         if election is None:
             election = UNCLEAN if self._may_elect_uncleanly(key) else ONLINE
         elr_enabled = self._configuration.is_elr_enabled()
-        min_isr = min(self._configuration.min_insync_replicas(topic), len(partition.replicas))
+        min_isr = self.effective_minimum(key, self._configuration.min_insync_replicas(topic)) if elr_enabled else 1
         builder = self._composer(PartitionChangeBuilder)(
             self._leaders, topic, key, partition, self._online(acceptable, key), min_isr, elr_enabled, election
         )

@@ -31,6 +31,13 @@ class ApiError(Exception):
         self.evidence = evidence
 
 
+class ControllerFault(Exception):
+    """An unexpected exception in an operation, which Kafka treats as a fault (EventHandlerExceptionInfo).
+
+    A request gets UNKNOWN_SERVER_ERROR, and the controller resigns. A periodic task only pauses.
+    """
+
+
 @dataclass(slots=True)
 class Result:
     """The result of one operation.

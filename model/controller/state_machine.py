@@ -22,13 +22,11 @@ from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
-from fencepost.model.controller.cluster_control import ClusterControl
-from fencepost.model.controller.configuration_control import ConfigurationControl
+from fencepost.model.controller.decisions import DecisionSource, ModelDecisions, Question
 from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
-from fencepost.model.controller.replication_control import ReplicationControl
-from fencepost.model.controller.result import ApiError, Evidence, Result, record_as_data
+from fencepost.model.controller.result import ApiError, ControllerFault, Evidence, Result, record_as_data
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -74,10 +72,11 @@ class ControllerStateMachine:
         self._composer = composer
         self._state = OptimisticState()
         self.image = self._state.image
-        self.configuration = ConfigurationControl(config, self.image)
-        self.replication = composer(ReplicationControl)(node, self.image, self.configuration, composer)
-        self.cluster = composer(ClusterControl)(node, config, self.image, self.configuration, self.replication)
-        self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self.image, self._task_is_due)
+        model = ModelDecisions(node, config, self.image, composer)
+        self.configuration, self.replication, self.cluster = model.configuration, model.replication, model.cluster
+        self._admin = model.admin
+        self._decisions = composer(DecisionSource)().decisions(model)
+        self._tasks = PeriodicTasks(node, config, self._decide, self.image, self._task_is_due)
         self.queue = EventQueue(node)
         self.replication.on_elect_again(self._elect_again)
         self._deferred: deque[Deferred] = deque()
@@ -133,6 +132,9 @@ class ControllerStateMachine:
 
     # --- operations -----------------------------------------------------------------------------------------------
 
+    def _decide(self, question: Question) -> Result:
+        return self._decisions.decide(question, self.next_write_offset)
+
     def _write(
         self,
         response_type: type,
@@ -144,13 +146,15 @@ class ControllerStateMachine:
         if not self.is_active:
             _answer(reply, response_type(errors.NOT_CONTROLLER))
             return
-        if self._fails_next:
-            self._fails_next = False
+        try:
+            if self._fails_next:
+                self._fails_next = False
+                raise ControllerFault("a fault was injected")
+            result = operation(*args)
+        except ControllerFault:
             _answer(reply, response_type(errors.UNKNOWN_SERVER_ERROR))
             self._renounce()
             return
-        try:
-            result = operation(*args)
         except ApiError as refusal:
             self._observe_all(refusal.evidence)
             _answer(reply, response_type(refusal.error))
@@ -210,6 +214,7 @@ class ControllerStateMachine:
     def _append_batch(self, records: tuple[Any, ...]) -> None:
         base_offset = self._raft.append(self.controller_epoch, records)
         self._state.apply_appended(records, base_offset, self.controller_epoch)
+        self._decisions.apply(records, base_offset, self._state.committed_end)
         self.next_write_offset = end_offset = base_offset + len(records)
         real = [record_as_data(record) for record in records if not isinstance(record, NoOpRecord)]
         if real:
@@ -226,7 +231,11 @@ class ControllerStateMachine:
     def _run_task(self, task: PeriodicTask, controller_epoch: int) -> None:
         if not self.is_active or controller_epoch != self.controller_epoch:
             return
-        result = task.operation()
+        try:
+            result = task.operation()
+        except ControllerFault:
+            self._tasks.pause(task)
+            return
         if result.records:
             self.queue.work(self._work_us(result), self._finish_task, task, result)
         else:
@@ -252,7 +261,7 @@ class ControllerStateMachine:
         self.is_active, self.controller_epoch = True, epoch
         self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
-        self.cluster.activate(self._node.now_us)
+        self._decisions.activate()
         led_epoch, epoch_start_offset = self._leader_change
         value = {
             "next_offset": self.image.next_offset,
@@ -306,6 +315,7 @@ class ControllerStateMachine:
     def roll_back_uncommitted(self) -> None:
         """Roll back uncommitted changes, because the next leader may not have them (KAFKA-13114)."""
         self._state.revert()
+        self._decisions.revert(self._state.committed_end)
 
     # --- committed batches ------------------------------------------------------------------------------------------
 
@@ -333,6 +343,7 @@ class ControllerStateMachine:
             self._state.replay(batch)
         except KeyError:
             return False
+        self._decisions.apply(batch.records, batch.base_offset, self._state.committed_end)
         return True
 
     def _observe_applied(self, batch: RaftBatch) -> None:
@@ -374,6 +385,7 @@ class ControllerStateMachine:
 
     def _on_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         self._state.load(snapshot_id, entries)
+        self._decisions.load()
         self._snapshots.note_loaded()
         value = {
             "end_offset": snapshot_id.end_offset,

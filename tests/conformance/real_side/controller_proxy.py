@@ -16,6 +16,7 @@ class ControllerProxy(Proxy):
     """heartbeats: how many have passed.
 
     drops_envelopes: close each connection that carries a forwarded request. envelopes: how many were dropped.
+    drops_heartbeats: close each connection that carries a heartbeat.
     holds_metadata: stall each connection that carries a fetch.
     """
 
@@ -24,7 +25,7 @@ class ControllerProxy(Proxy):
         self._is_to_hold = False
         self._held: list[tuple[socket.socket, bytes]] = []
         self.heartbeats = self.envelopes = 0
-        self.drops_envelopes = self.holds_metadata = False
+        self.drops_envelopes = self.drops_heartbeats = self.holds_metadata = False
 
     def hold_registrations(self) -> None:
         """From now on, stall each connection that carries a registration."""
@@ -52,6 +53,8 @@ class ControllerProxy(Proxy):
         with suppress(OSError):
             while (frame := read(client)) is not None:
                 (key,) = _API_KEY.unpack_from(frame)
+                if key == _HEARTBEAT and self.drops_heartbeats:
+                    break
                 self.heartbeats += key == _HEARTBEAT
                 if key == _ENVELOPE and self.drops_envelopes:
                     self.envelopes += 1

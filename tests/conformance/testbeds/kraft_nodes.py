@@ -1,5 +1,6 @@
 """Real KRaft clusters with three controllers, either separate from the brokers or combined with them."""
 
+import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -53,12 +54,12 @@ class KRaftNodes:
             else {node: stack.enter_context(ControllerProxy(port)) for node, port in self.controller_ports.items()}
         )
 
-    def start_all(self) -> None:
+    def start_all(self, formatting: tuple[str, ...] | None = None) -> None:
         """Format every node's storage, start all of them, and wait until they listen."""
         nodes = sorted({*self.controllers, *self.brokers})
         for node in nodes:
             self._write_settings(node)
-            format_storage(self._version, node, self._data(node))
+            format_storage(self._version, node, self.data(node), formatting)
         for node in nodes:
             self.act("start", node)
         for node, port in (*self.controller_ports.items(), *self.broker_ports.items()):
@@ -84,8 +85,18 @@ class KRaftNodes:
     def _settings(self, node: int) -> Path:
         return self._processes.folder / f"{node}.properties"
 
-    def _data(self, node: int) -> Path:
+    def data(self, node: int) -> Path:
         return self._processes.folder / f"{node}.data"
+
+    def add_directories(self, node: int) -> list[Path]:
+        """Give a stopped node two new log directories, and keep its old one for the metadata log."""
+        folders = [self._processes.folder / f"{node}.{name}" for name in "ab"]
+        for folder in folders:
+            format_storage(self._version, node, folder)
+            shutil.rmtree(folder / "__cluster_metadata-0", ignore_errors=True)
+        with self._settings(node).open("a") as settings:
+            settings.write(f"metadata.log.dir={self.data(node)}\nlog.dirs={','.join(map(str, folders))}\n")
+        return folders
 
     def _write_settings(self, node: int) -> None:
         listeners, roles = [], []
@@ -106,7 +117,7 @@ class KRaftNodes:
             "process.roles": ",".join(roles),
             "node.id": str(node),
             "listeners": ",".join(listeners),
-            "log.dirs": str(self._data(node)),
+            "log.dirs": str(self.data(node)),
             "controller.quorum.voters": ",".join(f"{voter}@127.0.0.1:{port}" for voter, port in voters.items()),
         }
         if node in self.broker_ports:
@@ -117,9 +128,11 @@ class KRaftNodes:
 
 
 @contextmanager
-def kraft_nodes(version: str, shape: Shape, properties: dict[str, str]) -> Iterator[KRaftNodes]:
+def kraft_nodes(
+    version: str, shape: Shape, properties: dict[str, str], formatting: tuple[str, ...] | None = None
+) -> Iterator[KRaftNodes]:
     """Start a cluster of that version, with these properties and `MODELLED`; it ends with the block."""
     with ExitStack() as stack, Processes() as processes:
         nodes = KRaftNodes(version, shape, properties, processes, stack)
-        nodes.start_all()
+        nodes.start_all(formatting)
         yield nodes

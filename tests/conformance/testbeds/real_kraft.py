@@ -111,13 +111,13 @@ class RealTestbed:
             )
         )
 
-    def produce(self, broker: int, topic: str, value: str) -> PendingRequest[str]:
+    def produce(self, broker: int, topic: str, value: str, index: int = 0) -> PendingRequest[str]:
         api, batch = schema("produce", 9), BytesIO()
         record = Record(attributes=0, timestamp=NOW, offset=0, key=None, value=value.encode(), headers=())
         write_new_batch(
             batch, NewRecordBatch(producer_id=-1, producer_epoch=-1, base_sequence=-1, records=(record,), attributes=0)
         )
-        partition = api.PartitionProduceData(index=0, records=batch.getvalue())
+        partition = api.PartitionProduceData(index=index, records=batch.getvalue())
         return RealRequest(
             self.port_of(broker),
             api.ProduceRequest(
@@ -129,10 +129,10 @@ class RealTestbed:
             named(lambda answer: answer.responses[0].partition_responses[0].error_code),
         )
 
-    def values(self, broker: int, topic: str) -> tuple[str, ...]:
+    def values(self, broker: int, topic: str, index: int = 0) -> tuple[str, ...]:
         api = schema("fetch", 12)
         partition = api.FetchPartition(
-            partition=0,
+            partition=index,
             current_leader_epoch=-1,
             fetch_offset=0,
             last_fetched_epoch=-1,
