@@ -1,9 +1,9 @@
-"""Names for several kinds of fault: the families that summaries count, and the faults that test an invariant.
+"""Names for several kinds of fault: the families that summaries count, planes, and the faults that test an invariant.
 
 `--faults` takes each of these names. One injected member satisfies it.
 """
 
-from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
+from fencepost.histories.fault_traits import TRAITS, TRAITS_BY_PLANE, Trait, has_trait
 
 #: A fault counts for the first family of which it has a trait.
 FAMILIES = {
@@ -26,7 +26,7 @@ INVARIANT_FAULTS = {
     ),
 }
 #: Every name for several kinds. `pause` is a kind too, and the only member of its family.
-GROUP_NAMES = tuple(name for name in (*FAMILIES, *INVARIANT_FAULTS) if name not in TRAITS)
+GROUP_NAMES = tuple(name for name in (*FAMILIES, *TRAITS_BY_PLANE, *INVARIANT_FAULTS) if name not in TRAITS)
 
 
 def family_of(kind: str) -> str | None:
@@ -35,5 +35,5 @@ def family_of(kind: str) -> str | None:
 
 
 def is_meant_by(name: str, kind: str) -> bool:
-    """Return whether `name` is this kind, its family, or an invariant that it tests."""
-    return name in (kind, family_of(kind)) or kind in INVARIANT_FAULTS.get(name, ())
+    """Return whether `name` is this kind, its family, its plane, or an invariant that it tests."""
+    return name in (kind, family_of(kind)) or kind in INVARIANT_FAULTS.get(name, TRAITS_BY_PLANE.get(name, ()))

@@ -39,7 +39,8 @@ def render() -> str:
         sections += [f"## {title}", "\n".join(["```text", *map(_entry, fields(config)), "```"])]
     return page(
         "Modelled properties",
-        "Each entry has Kafka's name and default, in Kafka's unit. `--profile kafka-defaults` uses these defaults. The "
+        "Each entry has Kafka's name and default, in Kafka's unit. `--profile kafka-defaults` uses these defaults, "
+        "and `kafka-timeouts` only the times among them. The "
         "value in parentheses is that of `--profile campaign`, Fencepost's own cluster, which lowers its replication "
         f'if there are fewer brokers. "never" is {NEVER}.',
         "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "

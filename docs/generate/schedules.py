@@ -7,11 +7,34 @@ from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 from fencepost.nemesis.kinds import KINDS, Kind
 from fencepost.nemesis.kinds.kind import PLANES
+from fencepost.nemesis.schedule.lines import GRAMMAR
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC_SEQUENCES
 
+_LINES = f"""\
+A *schedule* lists the faults to inject in a run. For an introduction, see
+[Write a schedule](../protocol/schedules-and-workloads.md).
+
+## Lines
+
+`--fault`, schedule files and `cluster.run` take a fault as one line. `fencepost faults` has an example of each kind.
+
+```text
+{GRAMMAR}
+```
+
+- Without `from` or `to`, a network fault hits the links to all other nodes. A set that is cut off stays connected
+  internally. A minority is the largest one.
+- With `every`, `for` is the length of one occurrence, by default half the interval. Each occurrence chooses its nodes
+  and draws its times again. Procedures, applications and stepwise tests have no fixed end, so they need `N times`.
+- `restart` is a `shutdown` for 2 s, and `rolling-restart` takes 3 s per node. With Kafka's timeouts, both take ten
+  times as long.
+- A line that reaches fewer nodes than it names makes the run UNKNOWN.
+
+All faults end at the *heal*, so that the cluster can recover. `run`, `campaign` and `cluster.run` postpone the heal
+until each line is complete, and refuse a duration that is too short. They do not do that for JSON objects."""
+
 _FILE = """\
-A *schedule* lists the faults to inject in a run. This page describes its format; for examples, see
-[Write a schedule](../protocol/schedules-and-workloads.md). The simplest schedule file is a JSON list of faults:
+A schedule file is a JSON list of lines or objects:
 
 ```json
 [{"kind": "pause", "at_us": 3000000, "duration_us": 9000000, "target": {"role": "active-controller"}}]
@@ -22,12 +45,7 @@ Fencepost saves faults in that form. In your own files, you can also use these s
 - Write a time with a unit, and drop `_us` from the field name: `"at": "3s"`, `"offset": "-2s"`.
 - Write a target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`. If an earlier fault is named `first`, then
   `"struck first"` is the node that it hit, and `"broker but first"` is any other broker.
-- Write a whole fault on one line: `"pause active-controller at 3s for 9s"`. `--fault` and `cluster.run` accept this
-  form too.
-
-The one-line syntax is `KIND [TARGET] [FIELD=VALUE ...] [at TIME] [for DURATION]`. Without `at`, the fault begins as
-soon as the cluster is ready. Without `for`, it lasts until the *heal*: the moment when Fencepost ends all faults so
-that the cluster can recover. Fencepost makes the run long enough for its faults.
+- Write sets and ranges as in a line: `"target": "2 controllers"`, `"duration": "1s..30s"`.
 
 A schedule file can also be a JSON object with the list in its `faults` field, like the `spec.json` of a saved run. The
 object's `mode` field selects the type of cluster, and `fencepost run` also uses its [`workload`](operations.md) and
@@ -42,6 +60,8 @@ Every fault accepts the following fields. Any other field is an error, unless th
 - `duration_us`: how long the fault lasts. It ends earlier if the heal comes first.
 - `until`: a failpoint that ends the fault early. If it is never reached, the fault lasts its full duration, and the
   output has a note. Checks with a time limit measure from the fault's actual end.
+- `every_us`, `repeats`: the interval and the number of occurrences, at most 1,000.
+- `up_to`: the upper end of each range, by field. A stored run has the drawn times, and a fault for each occurrence.
 - `target`: the [node to hit](#targets).
 - `name`: a unique name, so that later faults can refer to the node that this fault hit.
 - `asked`: if true, the fault is injected even if it destroys the last copy of committed data. If false, it is skipped
@@ -71,10 +91,11 @@ mode. A migration supports all of them. To see which real-world event each kind 
 _TARGETS = """\
 Fencepost chooses the node at the moment when it injects the fault. If several nodes have the role, it picks one at
 random, and picks the same one in a replay. A fault with `asked` prefers a node that is running. To exclude the node
-that an earlier fault hit, add `but` with that fault's name.
+that an earlier fault hit, add `but` with that fault's name. A set has `count` (a number, `all`, `majority` or
+`minority`), or `and` with a list of further targets.
 
-A network fault on a rack does not affect the links inside the rack. After a fault on a rack, `previous` and `struck`
-refer to the rack's server with the highest id."""
+A network fault on a rack does not affect the links inside the rack. After a fault on a rack or a set, `previous` and
+`struck` refer to its node with the highest id."""
 
 _POINTS = """\
 A fault can begin or end at a *point* instead of a fixed time. A point is either a *failpoint*, which is a named step in
@@ -133,6 +154,8 @@ def render() -> str:
     beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(CATASTROPHIC_SEQUENCES)]
     return page(
         "Schedules",
+        _LINES,
+        "## Files",
         _FILE,
         "## Faults",
         _FAULTS,

@@ -199,7 +199,7 @@ DURATION = Option("--duration", TIME, "How long the clients work and faults are 
 FAULTS = Option(
     "--faults",
     Name("kinds", completion.fault_kinds, "kill,pause", many=True),
-    "The kinds of fault to generate (see `fencepost faults`).",
+    "The kinds of fault to generate (see `fencepost faults`), or families such as crash. all,-disk excludes one.",
     default="all",
     metavar="all|core|KIND,...",
 )
@@ -408,8 +408,9 @@ SIMULATED_CLUSTER = (
     CLIENTS,
     Option(
         "--profile",
-        Choice(["campaign", "kafka-defaults"]),
-        "campaign: timeouts are a tenth of Kafka's. kafka-defaults: Kafka's own timeouts.",
+        Choice(["campaign", "kafka-timeouts", "kafka-defaults"]),
+        "campaign: timeouts are a tenth of Kafka's. kafka-timeouts: the same cluster with Kafka's own timeouts. "
+        "kafka-defaults: all of Kafka's defaults, so topics have one replica.",
         "campaign; with cluster files, Kafka's defaults with all times divided by 10",
     ),
     *BROKER_SETTINGS,
@@ -428,8 +429,10 @@ SIMULATED_RUN = (
     Option(
         "--fault",
         Text("LINE"),
-        'Inject this fault instead of random ones, such as "pause active-controller for 20s" or "kill broker 2 at 5s"; '
-        "repeatable. By default, it starts when the cluster is up, and lasts until the recovery period.",
+        "Inject this fault instead of random ones; repeatable. A line is KIND NODES, then any of: from NODES, "
+        'to NODES, by AMOUNT, at TIME, for TIME, every TIME. Examples: "kill 2 controllers at 3s for 1s..4s", '
+        '"partition broker 1 from controllers", "delay from leader orders-0 to brokers 2,3 by 300ms". '
+        "`fencepost faults` has a line for each kind.",
         multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),

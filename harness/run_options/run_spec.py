@@ -52,7 +52,7 @@ from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
-from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
+from fencepost.model.configuration.effective import AS_CONFIGURED, KAFKA_TIMEOUTS, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, TRANSACTION_VERSION, version_of
 from fencepost.model.configuration.migration import Precondition
@@ -61,6 +61,7 @@ from fencepost.model.configuration.releases import listed_release
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
+from fencepost.nemesis.schedule.lines import showing_example
 
 if TYPE_CHECKING:
     from fencepost.harness.cluster_files.described.description import Description
@@ -173,12 +174,13 @@ def build_spec(
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
     if schedule is not None:
         spec, remarks = _with_schedule(spec, schedule, options, has_seed)
-        is_fixed = options.duration is not None or (not schedule.is_example and "duration" in own_fields(schedule.data))
-        spec = long_enough(spec, written_faults(schedule.data), is_fixed, schedule.source)
-        check_duration(spec.duration_us, schedule.source)
         differences += remarks
     spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
     differences += remarks
+    if schedule is not None:
+        is_fixed = options.duration is not None or (not schedule.is_example and "duration" in own_fields(schedule.data))
+        spec = long_enough(spec, written_faults(schedule.data), is_fixed, schedule.source)
+        check_duration(spec.duration_us, schedule.source)
     spec = _with_transaction_version(spec, options.transaction_version)
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
@@ -196,7 +198,8 @@ def build_spec(
     with_weakest = with_weakest._replace(spec=with_workload_file(with_weakest.spec))
     source = "options" if schedule is None else schedule.source
     is_stored_run = schedule is not None and is_spec(schedule.data)
-    check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
+    with showing_example(written_faults(schedule.data) if schedule else ()):
+        check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
     composer_with(spec.bugs, spec.mode, spec.flaws or ())  # only to refuse a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
@@ -445,11 +448,13 @@ def _profile(options: SimulationOptions) -> str:
     """Choose the profile: the set of defaults and the time scale of the simulation.
 
     A cluster from files keeps its own settings, unless --profile campaign is given. Its times are divided by 10
-    (SHORTENED), or stay as they are with --profile kafka-defaults (AS_CONFIGURED).
+    (SHORTENED), or stay as they are with one of the other profiles (AS_CONFIGURED).
     """
     if not _has_own_cluster(options):
         return options.profile or "campaign"
-    return {None: SHORTENED, "kafka-defaults": AS_CONFIGURED}.get(options.profile, "campaign")
+    return {None: SHORTENED, KAFKA_TIMEOUTS: AS_CONFIGURED, "kafka-defaults": AS_CONFIGURED}.get(
+        options.profile, "campaign"
+    )
 
 
 def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:

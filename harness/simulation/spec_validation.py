@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.plugins.faults import expanded
+from fencepost.harness.simulation.plugins.faults import expanded, own_names
 from fencepost.harness.simulation.spec.line_times import ready_at
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.procedures.validation import check_procedure
@@ -38,10 +38,10 @@ from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.resource_settings import check_topic, static_values
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.fields import FaultError, WrongFaultError
 from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.schedule.lines import typed_fault
 from fencepost.nemesis.schedule.reading import schedule_from_data
 
 _MAX_DURATION_US = 24 * 3600 * 1_000_000
@@ -122,9 +122,10 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
         workload = read_operations(workload, where, spec.shape.clients)
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
-        written = (typed_fault(one, ready_at(spec.profile)) if isinstance(one, str) else one for one in faults)
+        ready, own = ready_at(spec.profile), own_names(spec.plugins)
+        written = (typed_fault(one, ready, own) if isinstance(one, str) else one for one in faults)
         faults = [
-            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
+            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}", own)
             for index, fault in enumerate(written)
         ]
         faults = expanded(faults, spec.plugins, partial(plugin_info, spec), where)
@@ -150,7 +151,7 @@ def check_faults(faults: Any, where: str) -> list[Fault]:
     try:
         schedule = schedule_from_data(faults, where)
     except FaultError as error:
-        raise InputError(str(error)) from None
+        raise WrongFaultError.of(error) from None
     for index, fault in enumerate(schedule):
         if fault.setting is not None:
             name, _, value = fault.setting.partition("=")

@@ -5,6 +5,7 @@ The profile supplies every value that the user does not set:
 - `campaign` and `kafka-defaults` are for testing the model. Their replication settings adapt to the number of brokers
   and to the user's values. For example, min.insync.replicas=2 raises the replication factor. The user's values never
   change: if they cannot be met, they are rejected.
+- `kafka-timeouts` is `campaign` with the times of `kafka-defaults`.
 - `as-configured` is the user's own cluster. Missing values are Kafka's defaults, and only what Kafka rejects is
   rejected.
 - `as-configured-shortened` also divides all times by 10, including the user's. The ratios stay the same, and 30 virtual
@@ -31,7 +32,9 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 from fencepost.model.configuration.values import check_old_consumer_value, check_value
 
 AS_CONFIGURED, SHORTENED = "as-configured", "as-configured-shortened"
-PROFILES = ("campaign", "kafka-defaults", AS_CONFIGURED, SHORTENED)
+KAFKA_TIMEOUTS = "kafka-timeouts"
+_TIME_UNITS = ("ms", "s", "min", "h")
+PROFILES = ("campaign", "kafka-defaults", KAFKA_TIMEOUTS, AS_CONFIGURED, SHORTENED)
 #: The divisor for shortened times.
 SHORTENED_BY = 10
 #: This is not a timeout, and nothing waits for it.
@@ -159,6 +162,9 @@ def property_text(name: str, value: Any) -> str:
 
 def _defaults(profile: str, names: "Mapping[str, Field[Any]]") -> dict[str, Any]:
     """Return the profile's value for each property."""
+    if profile == KAFKA_TIMEOUTS:
+        times = {name: item.default for name, item in names.items() if item.metadata["unit"] in _TIME_UNITS}
+        return _defaults("campaign", names) | times
     return {name: item.metadata["campaign"] if profile == "campaign" else item.default for name, item in names.items()}
 
 
@@ -193,7 +199,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
 
 def _shortened(item: "Field[Any]", value: Any) -> Any:
     """Return a time divided by SHORTENED_BY. Other values, and times that mean "unset" or "never", are unchanged."""
-    is_time = item.metadata["unit"] in ("ms", "s", "min", "h") and item.metadata["property"] not in _NOT_SHORTENED
+    is_time = item.metadata["unit"] in _TIME_UNITS and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:
         return value
     return value // SHORTENED_BY

@@ -15,6 +15,28 @@ KIND_SYNONYMS = {
     "disk-stall": "stalled-disk",
     "reassignment": "reassign-partition",
 }
+#: The further words with which a line may begin. It may have a space in place of a hyphen.
+VERBS = {
+    **dict.fromkeys(("partition", "network-partition", "split", "cut", "cut-off", "disconnect"), "isolate"),
+    **dict.fromkeys(("drop", "block", "blackhole"), "isolate"),
+    **dict.fromkeys(("delay", "latency", "slow-down", "slow-network", "network-delay"), "slow"),
+    **dict.fromkeys(("stop", "shut-down", "terminate", "restart", "bounce"), "shutdown"),
+    **dict.fromkeys(("hang", "suspend"), "pause"),
+    **dict.fromkeys(("cut-power", "poweroff", "lose-power"), "power-loss"),
+    **dict.fromkeys(("skew", "skew-clock"), "clock-skew"),
+    **dict.fromkeys(("wipe", "wipe-disk", "lose-disk"), "wiped-disk"),
+    **dict.fromkeys(("corrupt", "corrupt-record", "corrupt-log", "corrupt-disk"), "corrupted-record"),
+    **dict.fromkeys(("elect", "unclean-election", "preferred-election"), "elect-leader"),
+    "cut-link": "link",
+    "split-brain": "halves",
+    "lose": "loss",
+    "jump-clock": "clock-jump",
+    "drift-clock": "clock-drift",
+    "fill-disk": "full-disk",
+    "stall-disk": "stalled-disk",
+    "fail-disk": "io-error",
+    "reassign": "reassign-partition",
+}
 #: The further words of `--faults` for a family of faults or an invariant.
 GROUP_SYNONYMS = {
     "crashes": "crash",
@@ -23,6 +45,9 @@ GROUP_SYNONYMS = {
     **dict.fromkeys(("partitions", "network-partition", "network-partitions"), "partition"),
     **dict.fromkeys(("delays", "latency"), "delay"),
     "fencing": "epoch-fencing",
+    "disks": "disk",
+    "clocks": "clock",
+    "admin": "administration",
 }
 #: The words that a line may have in place of a role.
 ROLE_SYNONYMS = {
@@ -32,6 +57,16 @@ ROLE_SYNONYMS = {
     "zk-follower": "zookeeper-follower",
     "partition-leader": "leader",
     "txn-coordinator": "transaction-coordinator",
+    **dict.fromkeys(("zookeeper-server", "zookeeper-node"), "zookeeper"),
+    "follower-controller": "standby-controller",
+    **dict.fromkeys(("controller-leader", "quorum-leader", "raft-leader"), "active-controller"),
+    "instance": "client",
+}
+#: The words for all nodes of a role.
+SET_SYNONYMS = {
+    **dict.fromkeys(("quorum", "controller-quorum", "voters"), "controllers"),
+    **dict.fromkeys(("ensemble", "zookeeper-ensemble"), "zookeepers"),
+    **dict.fromkeys(("cluster", "whole-cluster"), "servers"),
 }
 
 #: The kinds of fault that each synonym may mean.
@@ -136,6 +171,7 @@ KIND_ALIASES: dict[str, tuple[str, ...]] = {
     "lazyfs": ("power-loss",),
     "unmount": ("log-directory-gone",),
     "reassignment": ("reassign-partition",),
+    "move": ("reassign-partition", "move-controller"),
     "rebalance": ("reassign-partition",),
     "leader-election": ("elect-leader",),
     "preferred-leader-election": ("elect-leader",),
@@ -157,14 +193,12 @@ ROLE_ALIASES: dict[str, tuple[str, ...]] = {
     "master": ("active-controller", "leader"),
     "primary": ("leader",),
     "partition-leader": ("leader",),
-    "replica": ("follower",),
     "secondary": ("follower",),
     "backup": ("follower",),
     "isr": ("follower",),
     "standby": ("standby-controller",),
     "voter": ("controller",),
     "observer": ("broker",),
-    "server": ("broker", "controller", "node"),
     "host": ("node", "broker"),
     "any": ("broker",),
     "random": ("broker",),

@@ -91,6 +91,8 @@ class Fault:
     beyond: like `asked`, and afterwards only the rules that must survive such a loss are checked.
     remains: the fault has no duration and lasts to the end of the run.
     part_of: the plugin's fault that it belongs to, and which occurrence of that, such as "double_crash/2".
+    every_us, repeats: it occurs at this interval, that many times or until the heal.
+    up_to: the upper end of each time that is a range, by its field. The field itself has the lower end.
 
     The short forms of schedule files work too: `Fault("kill", at="1s", duration="500ms", target="leader orders-0")`,
     and a dict as `at_point`. Raises InputError if one cannot be read, or if a required duration is missing.
@@ -142,6 +144,11 @@ class Fault:
     untried: bool | None = None
     sticky: bool | None = None
     part_of: str | None = None
+    whole: bool | None = None
+    every_us: int | None = None
+    repeats: int | None = None
+    up_to: Mapping[str, int] | None = None
+    every: InitVar[str | None] = None
 
     def __post_init__(
         self,
@@ -151,9 +158,11 @@ class Fault:
         latency: str | None,
         period: str | None,
         offset: str | None,
+        every: str | None,
     ) -> None:
-        _read_times(self, ("duration_us", "at_us", "delay_us", "latency_us", "period_us"))
+        _read_times(self, ("duration_us", "at_us", "delay_us", "latency_us", "period_us", "every_us"))
         times = {"at": at, "duration": duration, "delay": delay, "latency": latency, "period": period, "offset": offset}
+        times["every"] = every
         written: dict[str, Any] = {name: text for name, text in times.items() if text is not None}
         written |= {f"{name}_us": value for name in written if (value := getattr(self, f"{name}_us")) is not None}
         written |= {
@@ -181,6 +190,15 @@ class Fault:
     def is_generated(self) -> bool:
         """Whether Fencepost has chosen it, and not the user. Only such a fault has a random stream of its own."""
         return self.draws is not None
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it occurs once, with fixed times. `schedule.occurrences` turns any other into such faults."""
+        return self.every_us is None and not self.up_to
+
+    def longest_us(self, name: str) -> int:
+        """Return a time field, or the upper end of its range; 0 if it is not set."""
+        return (self.up_to or {}).get(name, getattr(self, name) or 0)
 
     @property
     def plugin_fault(self) -> str:
@@ -242,7 +260,7 @@ class Fault:
             data["until"] = self.until.to_data()
         if self.target:
             data["target"] = dict(self.target) if isinstance(self.target, Mapping) else self.target
-        for name in FIELDS:
+        for name in (*FIELDS, "every_us", "repeats", "up_to"):
             value = getattr(self, name)
             if value is not None:
                 data[name] = dict(value) if isinstance(value, Mapping) else value
@@ -272,6 +290,8 @@ def later(fault: Fault, by_us: int) -> Fault:
     """Return a copy of the fault that starts `by_us` later."""
     if fault.at_point is not None:
         return replace(fault, at_point=replace(fault.at_point, from_us=fault.at_point.from_us + by_us))
+    if fault.up_to and "at_us" in fault.up_to:
+        fault = replace(fault, up_to={**fault.up_to, "at_us": fault.up_to["at_us"] + by_us})
     return replace(fault, at_us=fault.begin_us + by_us)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.histories.errors import InputError
 from fencepost.histories.values import BOOLEAN, TEXT, ValueType, WrongValueError, checked, each, one_of, or_null, whole
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT
 from fencepost.nemesis.core.targets import check_target, is_partition, is_topic
@@ -16,7 +17,26 @@ OTHERS = ("controllers", "brokers", "clients", "zookeepers")
 
 
 class FaultError(ValueError):
-    """A fault cannot be read. The message names the fault and the field, and says what to write."""
+    """A fault cannot be read. The message names the fault and the field, and says what to write.
+
+    kind: that of the fault, if it is well-formed but does not fit its run.
+    """
+
+    def __init__(self, message: str, kind: str | None = None) -> None:
+        super().__init__(message)
+        self.kind = kind
+
+
+class WrongFaultError(InputError):
+    """A `FaultError` as the user gets it."""
+
+    kind: str | None = None
+
+    @classmethod
+    def of(cls, error: FaultError) -> "WrongFaultError":
+        wrong = cls(str(error))
+        wrong.kind = error.kind
+        return wrong
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +81,9 @@ def _nodes(allowed: str) -> ValueType[Any]:
 #: The fields that every fault can have.
 DURATION = _microseconds("how long the fault lasts; 0 for an instant fault")
 AT = _microseconds("the time of the fault, from the start of the run")
+EVERY = _microseconds("the time from one occurrence to the next", low=1_000)
+MOST_REPEATS = 1000
+REPEATS = Field(whole(1, MOST_REPEATS), "the number of occurrences")
 DRAWS = Field(_whole(0).described_as("a whole number"), "the random stream for its choices")
 PART_OF = Field(or_null(TEXT).described_as("a text"), "the fault of a plugin that it belongs to")
 FORCED = Field(BOOLEAN, "inject it even if it destroys data")
@@ -72,7 +95,7 @@ _DELAYS_US = (5_000, 50_000, 500_000)
 FIELDS: dict[str, Field] = {
     "other": Field(
         checked("a target", lambda value: isinstance(value, dict) and check_target(value) is None),
-        "the other end of the link",
+        "the other end of the link, or any nodes in place of `others`",
         tuple({"role": role} for role in ("broker", "active-controller")),
         recorded=False,
     ),
@@ -158,6 +181,13 @@ FIELDS: dict[str, Field] = {
         "same kind if they have the same position since the last fetch or offset commit, or the same request and "
         "response sizes",
         (False,),
+    ),
+    "whole": Field(
+        BOOLEAN,
+        "the run is UNKNOWN unless every node has its turn; `period_us` defaults to an equal share of the duration. "
+        "A line sets it",
+        (False,),
+        recorded=False,
     ),
     "remains": Field(checked("true", lambda value: value is True), "the fault lasts to the end of the run", (True,)),
 }

@@ -5,6 +5,8 @@ If several nodes fit, the fault's own random stream chooses one, so a replay cho
 
 A fault on a rack hits each server of the rack that its kind applies to. `previous` and `struck` then mean the server
 with the highest id.
+
+A target is a *set* if it has `count` (a number, or one of `SHARES`) or `and` (further targets).
 """
 
 import re
@@ -24,12 +26,14 @@ ROLES = {
     "standby-controller": "a controller that is not active",
     "controller": "any controller",
     "broker": "any broker",
+    "server": "any broker, controller or ZooKeeper server",
     "client": "any client",
     "zookeeper": "any ZooKeeper server",
     "zookeeper-leader": "a ZooKeeper server that believes it is the leader",
     "zookeeper-follower": "any other ZooKeeper server",
     "leader": "the leader of the partition",
     "follower": "a follower of the partition",
+    "replica": "the leader or a follower of the partition",
     "coordinator": "the leader of that partition of __consumer_offsets",
     "transaction-coordinator": "the coordinator of that id",
     "node": "the node with that id; also as `broker 2`, `client 0`",
@@ -44,6 +48,7 @@ ROLES = {
 ROLE_NEEDS = {
     "leader": "partition",
     "follower": "partition",
+    "replica": "partition",
     "coordinator": "partition",
     "node": "id",
     "struck": "name",
@@ -53,12 +58,41 @@ ROLE_NEEDS = {
 }
 #: The role `node` can have one of these as its `type`, so that "controller 1" never hits broker 1.
 NODE_TYPES = ("broker", "controller", "zookeeper", "client")
+#: The counts that depend on how many nodes have the role. A minority is the largest one.
+SHARES = ("all", "majority", "minority")
+_COUNTABLE = (*NODE_TYPES, "server", "standby-controller", "zookeeper-follower", "follower", "replica", "plugin")
 #: The most partitions of __transaction_state that a target can count.
 _MAX_PARTITIONS = 10_000
 
 
+def is_set(target: Mapping[str, Any]) -> bool:
+    """Return whether the target has a count or further targets."""
+    return "count" in target or "and" in target
+
+
+def members(target: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the target without its `and`, followed by the targets in there."""
+    if "and" not in target:
+        return [target]
+    return [{name: value for name, value in target.items() if name != "and"}, *target["and"]]
+
+
+def wanted_count(member: Mapping[str, Any], fitting: int) -> int:
+    """Return how many nodes a target without `and` names, if this many have its role."""
+    count = member.get("count", "all" if member.get("role") == "rack" else 1)
+    return int({"all": fitting, "majority": fitting // 2 + 1, "minority": (fitting - 1) // 2}.get(count, count))
+
+
 def check_target(data: Any) -> str | None:
     """Return what is wrong with a target in its stored form, or None."""
+    if not isinstance(data, dict) or "and" not in data:
+        return _check_member(data)
+    if not isinstance(data["and"], list):
+        return f"and must be a list of targets, not {data['and']!r:.60}"
+    return next(filter(None, map(_check_member, members(data))), None)
+
+
+def _check_member(data: Any) -> str | None:
     if not isinstance(data, dict):
         return f'a target must be a text such as "broker" or "leader orders-0", not {data!r:.60}'
     role = data.get("role")
@@ -66,10 +100,14 @@ def check_target(data: Any) -> str | None:
         return f"unknown role {role!r:.60}; " + did_you_mean(
             role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_ALIASES
         )
-    needed = ROLE_NEEDS.get(role)
+    needed, count = ROLE_NEEDS.get(role), data.get("count", 1)
+    if "count" in data and role not in _COUNTABLE:
+        return f"the role {role} takes no count"
+    if count not in SHARES and (type(count) is not int or count < 1):
+        return f"count must be a number from 1, or one of {', '.join(SHARES)}, not {count!r:.60}"
     for name in data:
         is_node_type = role == "node" and name == "type" and data[name] in NODE_TYPES
-        if name not in ("role", "but", needed) and not is_node_type:
+        if name not in ("role", "but", "count", needed) and not is_node_type:
             return f"the role {role} has no field {name!r}; take it out"
     if needed is not None and needed not in data:
         example = {
@@ -170,6 +208,8 @@ class TargetBindings:
 
 def candidates(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindings) -> list[int]:
     """Return all nodes that fit the target now, in ascending order."""
+    if "and" in target:
+        return sorted({node for member in members(target) for node in candidates(member, cluster, bindings)})
     spared = bindings.named.get(str(target.get("but")))
     return [node for node in _fitting(target, cluster, bindings) if node != spared]
 
@@ -204,6 +244,10 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
     if role == "follower":
         leaders = cluster.leaders_of(target["partition"])
         return sorted(node for node in cluster.replicas_of(target["partition"]) if node not in leaders)
+    if role == "replica":
+        return sorted(cluster.replicas_of(target["partition"]))
+    if role == "server":
+        return sorted({*cluster.controllers, *cluster.brokers, *cluster.zookeepers})
     by_kind = {
         "controller": cluster.controllers or cluster.brokers,
         "broker": cluster.brokers,
@@ -241,8 +285,27 @@ def resolve_all(
     bindings: TargetBindings,
     prefer_running: bool = False,
 ) -> list[int]:
-    """Return the nodes that a fault hits: all of a rack, else the one that `resolve` chooses. Empty if none fits."""
+    """Return the nodes that a fault hits: a set, a rack, or the one that `resolve` chooses. Empty if too few fit."""
+    if is_set(target):
+        return resolve_set(target, cluster, rng, bindings)
     if target.get("role") == "rack":
         return candidates(target, cluster, bindings)
     node = resolve(target, cluster, rng, bindings, prefer_running)
     return [] if node is None else [node]
+
+
+def resolve_set(
+    target: Mapping[str, Any], cluster: Cluster, rng: RandomSource, bindings: TargetBindings, taken: Sequence[int] = ()
+) -> list[int]:
+    """Return as many nodes as the target names, or none. It prefers nodes that are not `taken`, and that run."""
+    chosen: list[int] = []
+    choices = [(member, candidates(member, cluster, bindings)) for member in members(target)]
+    for member, fitting in sorted(choices, key=lambda choice: len(choice[1])):
+        count = wanted_count(member, len(fitting))
+        if not 0 < count <= len(fitting):
+            return []
+        ranked = sorted(
+            rng.shuffled(fitting), key=lambda node: (node in (*taken, *chosen), not cluster.is_running(node))
+        )
+        chosen += ranked[:count]
+    return sorted(set(chosen))

@@ -6,6 +6,7 @@
 - `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
 - A list of kinds: episodes with each of those kinds. After one of the names above, it adds such episodes.
 - A family such as `crash`, or an invariant such as `epoch-fencing`, stands for its default kinds in this mode.
+- `-NAME` or `no-NAME` excludes a kind or a family from the other entries, or from `all` if there are none.
 - `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
 - `plugin:NAME` is a plugin's fault. The harness generates it, so it is skipped here.
 
@@ -20,6 +21,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.histories.errors import InputError
 from fencepost.histories.fault_families import GROUP_NAMES, is_meant_by
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.aliases import GROUP_SYNONYMS, KIND_SYNONYMS
@@ -67,8 +69,43 @@ def core_kinds(mode: Mode) -> tuple[str, ...]:
     return (*CORE_KINDS, *CORE_ZOOKEEPER_KINDS) if mode == "zk" else CORE_KINDS
 
 
+def split_excluded(selection: str) -> tuple[str, tuple[str, ...]]:
+    """Return a selection without its entries such as `-disk`, and the kinds that those exclude. Raises FaultError."""
+    kept, excluded = [], list[str]()
+    for entry in selection.split(","):
+        if not entry.strip().startswith(("-", "no-")):
+            kept.append(entry)
+            continue
+        (name,) = _names(entry.partition("-")[2])
+        if name not in (*KINDS, *GROUP_NAMES):
+            raise FaultError(unknown_kind(name, (*GROUP_NAMES, *KINDS)))
+        excluded += members_of(name, list(KINDS))
+    return ",".join(kept or [ALL]), tuple(excluded)
+
+
+def not_excluded(kinds: Sequence[str], selection: str) -> tuple[str, ...]:
+    """Return those of the kinds that the selection does not exclude. Raises FaultError if it contradicts itself."""
+    included, excluded = split_excluded(selection)
+    left = tuple(kind for kind in kinds if kind not in excluded)
+    for name in named_kinds(included) if excluded else ():
+        if not any(is_meant_by(name, kind) for kind in left):
+            raise FaultError(f"{name} is both named and excluded; keep one of them")
+    if kinds and not left:
+        raise FaultError("every kind is excluded; exclude fewer, as in all,-disk")
+    return left
+
+
+def without_excluded(faults: list[Fault], selection: str) -> list[Fault]:
+    """Return the faults whose kinds the selection does not exclude."""
+    excluded = split_excluded(selection)[1]
+    return without_dangling(fault for fault in faults if fault.kind not in excluded) if excluded else faults
+
+
 def selected_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError for an unknown kind or the wrong mode."""
+    included, excluded = split_excluded(selection)
+    if excluded:
+        return not_excluded(selected_kinds(included, mode), selection)
     if all(name.startswith(PLUGIN_PREFIX) for name in selection.split(",")):
         return ()
     selection, is_catastrophic = _without_catastrophic(selection)
@@ -85,10 +122,10 @@ def selected_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     known = kinds_of(mode)
     if selection in (ALL, GENERAL):
         return known
-    names = tuple(dict.fromkeys(kind for name in _names(selection) for kind in members_of(name, known)))
+    names = tuple(dict.fromkeys(kind for name in _names(selection) for kind in members_of(name, known) or (name,)))
     known += tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and kind.only_if_named)
     for name in names:
-        if name in KINDS and KINDS[name].plane in CLIENT_PLANES:
+        if (KINDS[name].plane if name in KINDS else name) in CLIENT_PLANES:
             raise FaultError(f"only real clients meet the fault {name}; use it with `fencepost exec`")
         if name not in known:
             if name in KINDS and KINDS[name].modes:
@@ -103,8 +140,16 @@ def named_kinds(selection: str) -> list[str]:
 
 
 def kinds_among(selection: str, offered: Sequence[str]) -> tuple[str, ...]:
-    """Return the names in a value of `--faults`, with each family replaced by those of its members that are offered."""
-    return tuple(dict.fromkeys(kind for name in _names(selection) for kind in members_of(name, offered) or (name,)))
+    """Return the names in a value of `--faults`, with `all` and each family replaced by their offered members.
+
+    Raises InputError for a wrong exclusion.
+    """
+    try:
+        names = _names(split_excluded(selection)[0])
+        found = [kind for name in names for kind in (offered if name == ALL else members_of(name, offered) or (name,))]
+        return not_excluded(list(dict.fromkeys(found)), selection)
+    except FaultError as error:
+        raise InputError(f"--faults: {error}") from None
 
 
 def members_of(name: str, kinds: Sequence[str]) -> tuple[str, ...]:
@@ -119,8 +164,8 @@ def _names(selection: str) -> list[str]:
 
 
 def _without_catastrophic(selection: str) -> tuple[str, bool]:
-    """Return the selection without `beyond` and the plugins' faults, and whether it had `beyond`."""
-    names = [name for name in selection.split(",") if not name.startswith(PLUGIN_PREFIX)]
+    """Return the selection without `beyond`, exclusions and the plugins' faults, and whether it had `beyond`."""
+    names = [name for name in split_excluded(selection)[0].split(",") if not name.startswith(PLUGIN_PREFIX)]
     others = [name for name in names if name.strip() != CATASTROPHIC]
     return ",".join(others), len(others) < len(names)
 
@@ -166,8 +211,9 @@ def generate_schedule(
     streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str = ALL, seed: int = 0
 ) -> list[Fault]:
     """Return the schedule of a run, with `draws` set on each fault. `streams` returns the random stream of a name."""
-    selection, is_catastrophic = _without_catastrophic(selection)
-    mix, named = _with_more(selection)
+    included, is_catastrophic = _without_catastrophic(selection)
+    excluded = split_excluded(selection)[1]
+    mix, named = _with_more(included)
     if mix not in MIXES:
         mix, named = "", mix
     plan = plan_of(streams, timing, mix, seed)
@@ -179,12 +225,16 @@ def generate_schedule(
         # they would repair what a quiet seed is meant to show.
         swarm = replace(_swarm_of(streams("timed faults"), timing, CORE), entries=[(registry.TIMED, 1)])
         faults += in_time(swarm.episode(end_us * 19 // 20 if plan.quiet_us is None else timing.begin_us)[0], end_us, 0)
+    if mix and excluded and all(fault.at_point for fault in without_excluded(faults, selection)):
+        kinds = further_kinds(timing, selection)
+        faults += Swarm.of_all(streams("other faults"), timing, (registry.TIMED,), kinds).scattered(2)
     if is_catastrophic:
         faults += generate_catastrophic(streams("beyond"), timing.normalized())
     if named:
         rng = streams("named faults")
-        faults += _swarm_of(rng, timing, named).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
-        faults += episodes_of_missing(rng, timing, named_kinds(named), faults)
+        faults += _swarm_of(rng, timing, named, excluded).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
+        faults += episodes_of_missing(rng, timing, named_kinds(named), faults, excluded)
+    faults = without_excluded(faults, selection)
     return sorted_by_time([replace(fault, draws=position) for position, fault in enumerate(without_dangling(faults))])
 
 
@@ -209,11 +259,11 @@ def generate_episodes(
 
 
 def episodes_of_missing(
-    rng: RandomSource, timing: FaultTiming, kinds: Sequence[str], faults: Sequence[Fault]
+    rng: RandomSource, timing: FaultTiming, kinds: Sequence[str], faults: Sequence[Fault], excluded: Sequence[str] = ()
 ) -> list[Fault]:
     """Return an episode for each of these kinds that the faults lack. A run must inject each kind that is named."""
     drawn = {fault.kind for fault in faults if fault.begin_us < timing.end_us}
-    wanted = (members_of(name, kinds_of(timing.side)) for name in kinds)
+    wanted = (members_of(name, [kind for kind in kinds_of(timing.side) if kind not in excluded]) for name in kinds)
     swarms = [Swarm.of_all(rng, timing, (registry.TIMED,), members) for members in wanted if drawn.isdisjoint(members)]
     return [fault for swarm in swarms for fault in swarm.scattered(1)]
 
@@ -221,7 +271,8 @@ def episodes_of_missing(
 def further_kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
     """Return the kinds that a search may add to a schedule that was generated from this selection."""
     others, is_catastrophic = _without_catastrophic(selection)
-    return _kinds(timing, others or (",".join(CATASTROPHIC_KINDS) if is_catastrophic else CORE))
+    kinds = _kinds(timing, others or (",".join(CATASTROPHIC_KINDS) if is_catastrophic else CORE))
+    return not_excluded(kinds, selection)
 
 
 def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
@@ -238,10 +289,10 @@ def only_kinds(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
     return without_dangling(fault for fault in faults if fault.kind in kinds)
 
 
-def _swarm_of(rng: RandomSource, timing: FaultTiming, selection: str) -> Swarm:
+def _swarm_of(rng: RandomSource, timing: FaultTiming, selection: str, excluded: Sequence[str] = ()) -> Swarm:
     """Return all general episodes for a mix. For a list of kinds, return those that work with any kind."""
     entries = registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN)
-    return Swarm.of_all(rng, timing, entries, _kinds(timing, selection))
+    return Swarm.of_all(rng, timing, entries, tuple(kind for kind in _kinds(timing, selection) if kind not in excluded))
 
 
 def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, plan: Plan) -> list[Fault]:

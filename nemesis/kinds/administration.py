@@ -56,6 +56,7 @@ class ReassignPartition(AdministrationKind):
     """
 
     name = "reassign-partition"
+    example = "reassign-partition orders-0 to brokers 2,3"
     needs = ("partition",)
     may = ("replicas",)
     description = "operators asked for {replicas} of {partition}"
@@ -83,6 +84,8 @@ class ElectLeader(AdministrationKind):
     """
 
     name = "elect-leader"
+    example = "elect-leader orders-0 preferred at 4.5s"
+    example_options = '--fault "restart leader orders-0 for 1s"'
     needs = ("partition", "election")
     description = "operators asked for an election ({election}) of the leader of {partition}"
 
@@ -104,6 +107,7 @@ class CreateTopic(AdministrationKind):
     """
 
     name = "create-topic"
+    example = "create-topic invoices"
     needs = ("topic",)
     description = "operators asked to create the topic {topic}"
 
@@ -128,6 +132,7 @@ class AddPartition(AdministrationKind):
     """
 
     name = "add-partition"
+    example = "add-partition orders for 5s"
     needs = ("topic",)
     only_if_named = True
     description = "operators asked for another partition of {topic}"
@@ -157,6 +162,8 @@ class DeleteTopic(AdministrationKind):
     """
 
     name = "delete-topic"
+    example = "delete-topic invoices at 4s"
+    example_options = '--fault "create-topic invoices"'
     needs = ("topic",)
     description = "operators asked to delete the topic {topic}"
 
@@ -179,6 +186,7 @@ class AlterConfig(AdministrationKind):
     """
 
     name = "alter-config"
+    example = "alter-config orders min.insync.replicas=3 for 5s"
     needs = ("topic", "setting")
     description = "operators set {setting} for the topic {topic}"
 
@@ -211,6 +219,7 @@ class AddBroker(Kind):
     """
 
     name = "add-broker"
+    example = "add-broker orders-0 for 5s"
     plane = "administration"
     needs = ("partition",)
     has_target = False
@@ -277,6 +286,7 @@ class RemoveBroker(MembershipKind):
     """
 
     name = "remove-broker"
+    example = "remove-broker 3 for 5s"
     milder = "shutdown"
     description = "{nodes} was taken out of the cluster"
 
@@ -304,6 +314,7 @@ class UnregisterBroker(MembershipKind):
     """
 
     name = "unregister-broker"
+    example = "unregister-broker 3 for 5s"
     modes = ("kraft",)
     description = "operators unregistered {nodes}"
 

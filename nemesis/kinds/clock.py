@@ -51,6 +51,7 @@ class ClockJump(ClockKind):
     """
 
     name = "clock-jump"
+    example = "clock-jump broker 1 by 2s"
     needs = ("offset_us",)
     description = "the wall clock of {nodes} jumped by {offset_us}"
 
@@ -66,6 +67,7 @@ class ClockSkew(ClockKind):
     """
 
     name = "clock-skew"
+    example = "clock-skew broker 1 by -2s for 5s"
     needs = ("offset_us",)
     milder = "clock-jump"
     description = "the wall clock of {nodes} was off by {offset_us}"
@@ -85,6 +87,7 @@ class ClockDrift(ClockKind):
     """
 
     name = "clock-drift"
+    example = "clock-drift broker 1 by 10% for 5s"
     needs = ("rate_ppm",)
     description = "the wall clock of {nodes} drifted by {rate_ppm}"
 

@@ -102,6 +102,7 @@ class RefuseCalls(DependencyKind):
     """
 
     name = "refuse-calls"
+    example = "refuse-calls db for 5s"
     description = "{dependency} refused the calls of {nodes}"
 
 
@@ -117,6 +118,7 @@ class RejectCalls(DependencyKind):
     """
 
     name = "reject-calls"
+    example = "reject-calls db for 5s"
     may = (*DependencyKind.may, "error")
     description = "{dependency} rejected the calls of {nodes}"
 
@@ -132,6 +134,7 @@ class SlowCalls(DependencyKind):
     """
 
     name = "slow-calls"
+    example = "slow-calls db by 2s for 5s"
     needs = ("delay_us",)
     description = "{dependency} answered {nodes} late by {delay_us}"
 
@@ -144,5 +147,6 @@ class LoseAnswers(DependencyKind):
     """
 
     name = "lose-answers"
+    example = "lose-answers db for 5s"
     may = (*DependencyKind.may, "untried")
     description = "an answer of {dependency} to {nodes} was lost"

@@ -39,6 +39,7 @@ class SlowFsync(DiskKind):
     """
 
     name = "slow-fsync"
+    example = "slow-fsync controllers by 50ms for 5s"
     description = "every fsync of {nodes} took {delay_us} longer"
     needs = ("delay_us",)
 
@@ -62,6 +63,7 @@ class StalledDisk(DiskKind):
     """
 
     name = "stalled-disk"
+    example = "stalled-disk active-controller for 5s"
     description = "no fsync of {nodes} returned"
 
     def begin(self, injection: Injection) -> None:
@@ -105,6 +107,7 @@ class FullDisk(FailingDisk):
     """
 
     name = "full-disk"
+    example = "full-disk broker 1 for 5s"
     milder = "stalled-disk"
     description = "the disk of {nodes} was full"
     failure = "full"
@@ -118,6 +121,7 @@ class IoError(FailingDisk):
     """
 
     name = "io-error"
+    example = "io-error broker 1 for 5s"
     milder = "full-disk"
     description = "every write to the disk of {nodes} failed"
     failure = "broken"
@@ -131,6 +135,7 @@ class LogDirectoryGone(DiskKind):
     """
 
     name = "log-directory-gone"
+    example = "log-directory-gone broker 1 for 5s"
     milder = "io-error"
     description = "the log directory of {nodes} was gone"
 
@@ -152,6 +157,7 @@ class TornTail(StopKind):
     """
 
     name = "torn-tail"
+    example = "torn-tail broker 1 for 5s"
     milder = "power-loss"
     description = "{nodes} lost power in the middle of a write and was down"
     plane = "disk"
@@ -170,6 +176,7 @@ class CorruptedRecord(DiskKind):
     """
 
     name = "corrupted-record"
+    example = "corrupted-record broker 1 for 5s"
     milder = "kill"
     description = "a bit was flipped in a record of {log} on the disk of {nodes}"
     may = ("file",)
@@ -208,6 +215,7 @@ class WipedDisk(StopKind):
     """
 
     name = "wiped-disk"
+    example = "wiped-disk broker 1 for 5s"
     milder = "power-loss"
     description = "{nodes} got an empty disk and was down"
     plane = "disk"

@@ -16,6 +16,7 @@ class ControllerException(Kind):
     """
 
     name = "controller-exception"
+    example = "controller-exception at 3s"
     plane = "process"
     modes = ("kraft",)
     has_target = False
@@ -41,6 +42,7 @@ class LateTimers(ProcessKind):
     """
 
     name = "late-timers"
+    example = "late-timers broker 1 by 500ms for 5s"
     needs = ("delay_us",)
     only_if_named = True
     description = "the timers of {nodes} fired {delay_us} late"
@@ -63,6 +65,7 @@ class FullQueue(ProcessKind):
     """
 
     name = "full-queue"
+    example = "full-queue broker 1 for 5s"
     only_if_named = True
     description = "the request queue of {nodes} was full"
 

@@ -3,11 +3,11 @@
 To add a kind:
 
 1. Write a subclass of `Kind` with the decorator `@kind` in one of the modules of this package. A new module must be
-   imported in `__init__`. Set `name` and `description`, and implement `inject` and `undo`. `ProcessKind` and `LinkKind`
-   already do most of this; `failures.FullQueue` is a short example.
+   imported in `__init__`. Set `name`, `example` and `description`, and implement `inject` and `undo`. `ProcessKind` and
+   `LinkKind` already do most of this; `failures.FullQueue` is a short example.
 2. Give the class a docstring, which goes into the reference. Its last paragraph must begin with "Stands for:" and name
-   the real event; `fencepost faults` prints that.
-3. Add a row to `TRAITS` in `histories/fault_traits.py`. Checkers, reports and real clusters read it.
+   the real event; `fencepost faults` prints that after the first sentence, which gives the effect.
+3. Add a row to `TRAITS_BY_PLANE` in `histories/fault_traits.py`. Checkers, reports and real clusters read it.
 4. Test it in `tests/nemesis/kinds`. A network, process or clock kind needs a row in `LASTING` of `test_repeated.py`.
 5. Run `make docs`.
 
@@ -24,18 +24,20 @@ A new kind joins the default schedules, which changes the faults of existing see
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, ClassVar, Protocol, TypeVar
 
-from fencepost.histories.fault_traits import TRAITS, Trait
+from fencepost.histories.fault_traits import TRAITS, TRAITS_BY_PLANE, Trait
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FIELDS
-from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
+from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all, resolve_set
 
 #: The parts of a cluster that faults affect, the mildest first.
-PLANES = ("network", "process", "clock", "disk", "administration", "protocol", "dependency")
+PLANES = tuple(TRAITS_BY_PLANE)
 #: The planes whose faults only real clients meet. Their target is optional.
 CLIENT_PLANES = ("protocol", "dependency")
+#: The `example_options` of a kind that needs a real application.
+FOR_APPLICATIONS = "`fencepost exec`, in a --schedule file"
 
 #: A directed link: source, destination.
 Link = tuple[int, int]
@@ -103,6 +105,10 @@ class Injection:
         """Return the nodes that a target means now: one node, all servers of a rack, or none."""
         return resolve_all(target, self.cluster, self.rng, self._bindings, self.fault.may_destroy_data)
 
+    def resolve_others(self, target: Mapping[str, Any]) -> list[int]:
+        """Like `resolve`, but avoid the fault's own nodes where there is a choice."""
+        return resolve_set(target, self.cluster, self.rng, self._bindings, self.nodes)
+
     def why_not_destroy(self, log: str | None) -> str | None:
         """Return why the target's `log` (None: its whole disk) must not be destroyed, or None if it may be.
 
@@ -165,6 +171,7 @@ class Kind:
     """A kind of fault.
 
     name: the name in schedules.
+    example: a line with this kind that runs on the default cluster, for `fencepost faults` and error messages.
     plane: what it affects, one of `PLANES`. This is its heading in the reference.
     needs, may: the required and the optional fields, besides those of every fault.
     ignores: fields that are accepted and have no effect, so that a fault sequence can choose among several kinds.
@@ -180,6 +187,7 @@ class Kind:
     """
 
     name: ClassVar[str]
+    example: ClassVar[str]
     plane: ClassVar[str]
     needs: ClassVar[tuple[str, ...]] = ()
     may: ClassVar[tuple[str, ...]] = ()
@@ -202,6 +210,17 @@ class Kind:
     def lasts(self) -> bool:
         """Whether a fault of this kind has a duration."""
         return Trait.INSTANT not in self.traits
+
+    @property
+    def example_options(self) -> str:
+        """The options that a run of `example` needs."""
+        if self.plane in CLIENT_PLANES:
+            return FOR_APPLICATIONS
+        return "" if "kraft" in self.modes else f"--mode {self.modes[0]}"
+
+    def lacking(self, fields: Mapping[str, Any]) -> list[str]:
+        """Return the required fields that are not among these. `other` can take the place of `others`."""
+        return [name for name in self.needs if name not in fields and not (name == "others" and "other" in fields)]
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
         """Return random values of the kind's own fields, for a generated schedule.
@@ -244,7 +263,7 @@ def kind(cls: K) -> K:
     assert cls.name not in DEFINED, cls.name
     if cls.name not in TRAITS:
         raise LookupError(
-            f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS in '
+            f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS_BY_PLANE in '
             "histories/fault_traits.py, with the traits that apply in place of NONE"
         )
     DEFINED[cls.name] = cls()

@@ -30,6 +30,7 @@ class LogDirectoryFailure(Kind):
     """
 
     name = "log-directory-failure"
+    example = "log-directory-failure broker 1 for 5s"
     plane = "disk"
     may = ("directory", "partition", "wiped")
     default_target: ClassVar[Mapping[str, Any]] = {"role": "broker"}

@@ -19,6 +19,7 @@ class DelayMigration(Kind):
     """
 
     name = "delay-migration"
+    example = "delay-migration for 5s"
     plane = "administration"
     modes = ("migration",)
     has_target = False
@@ -48,6 +49,7 @@ class ForgetBroker(Kind):
     """
 
     name = "forget-broker"
+    example = "forget-broker 3 for 5s"
     plane = "administration"
     modes = ("migration",)
     description = "the operator of the migration forgot {nodes}"
@@ -81,6 +83,7 @@ class RushBroker(ForgetBroker):
     """
 
     name = "rush-broker"
+    example = "rush-broker 3 for 5s"
     description = "the operator of the migration gave {nodes} the configuration for KRaft mode too early"
 
     def inject(self, injection: Injection) -> None:
@@ -108,6 +111,7 @@ class FinaliseEarly(DelayMigration):
     """
 
     name = "finalise-early"
+    example = "finalise-early for 5s"
     description = "the operator began to finalise the migration before all brokers were migrated"
 
     def inject(self, injection: Injection) -> None:
@@ -135,6 +139,7 @@ class RollBack(Kind):
     """
 
     name = "roll-back"
+    example = "roll-back at 3s"
     plane = "administration"
     modes = ("migration",)
     has_target = False
@@ -159,5 +164,6 @@ class HastyRollBack(RollBack):
     """
 
     name = "hasty-roll-back"
+    example = "hasty-roll-back at 3s"
     description = "the operator rolled the migration back in the wrong order"
     is_hasty = True

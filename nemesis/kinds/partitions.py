@@ -4,9 +4,10 @@ from collections.abc import Sequence
 from itertools import product
 from typing import Any, ClassVar
 
+from fencepost.histories.fault_traits import Trait
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.core.targets import RandomSource, is_set
 from fencepost.nemesis.kinds.kind import Injection, Kind, Link, kind, servers
 
 
@@ -42,11 +43,15 @@ class OthersKind(LinkKind):
     """Acts on the links between the target and `others`, in both directions or only in `direction`."""
 
     needs: ClassVar[tuple[str, ...]] = ("others",)
+    may: ClassVar[tuple[str, ...]] = ("direction", "other")
 
     def links(self, injection: Injection) -> list[Link]:
-        fault = injection.fault
-        others = nodes_of(injection.cluster, str(fault.others))
-        return links_between(injection.nodes, others, fault.direction != "out", fault.direction != "in")
+        fault, nodes, others = injection.fault, injection.nodes, others_of(injection)
+        inward, outward = fault.direction != "out", fault.direction != "in"
+        # A set that is cut off from other nodes stays connected. In any other case, each of its nodes is hit alone.
+        if not is_set(fault.target) or (Trait.CUTS_LINKS in self.traits and not set(others) <= set(nodes)):
+            return links_between(nodes, others, inward, outward)
+        return list(dict.fromkeys(link for node in nodes for link in links_between([node], others, inward, outward)))
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
         return {"others": rng.choice((timing.quorum, "brokers", "clients"))}
@@ -60,6 +65,7 @@ class Isolate(LinkKind):
     """
 
     name = "isolate"
+    example = "isolate broker 1 for 5s"
     description = "{nodes} was cut off from everyone"
     may = ("remains",)
 
@@ -76,6 +82,7 @@ class OneWay(LinkKind):
     """
 
     name = "one-way"
+    example = "drop to broker 1 for 5s"
     needs = ("direction",)
 
     def links(self, injection: Injection) -> list[Link]:
@@ -94,8 +101,8 @@ class CutRoles(OthersKind):
     """
 
     name = "cut-roles"
+    example = "partition broker 1 from controllers for 5s"
     description = "{nodes} was cut off from {others}"
-    may = ("direction",)
 
 
 @kind
@@ -106,6 +113,7 @@ class CutLink(LinkKind):
     """
 
     name = "link"
+    example = "link broker 1 other=2 for 5s"
     description = "{nodes} was cut off from {others}"
     needs = ("other",)
 
@@ -125,8 +133,8 @@ class Slow(OthersKind):
     """
 
     name = "slow"
+    example = "delay from broker 1 to broker 2 by 300ms for 5s"
     needs = ("others", "latency_us")
-    may = ("direction",)
 
     def begin(self, injection: Injection) -> None:
         for source, destination in injection.links:
@@ -156,6 +164,7 @@ class Halves(WholeClusterKind):
     """
 
     name = "halves"
+    example = "halves for 5s"
     description = "the Kafka nodes were split into halves"
 
     def links(self, injection: Injection) -> list[Link]:
@@ -171,6 +180,7 @@ class MajoritiesRing(WholeClusterKind):
     """
 
     name = "majorities-ring"
+    example = "majorities-ring for 5s"
     description = "each server reached a different majority"
     milder = "halves"
 
@@ -196,6 +206,7 @@ class Bridge(LinkKind):
     """
 
     name = "bridge"
+    example = "bridge active-controller for 5s"
     description = "the Kafka nodes were split into halves, and only {nodes} reached both,"
 
     def links(self, injection: Injection) -> list[Link]:
@@ -208,14 +219,17 @@ def everyone(cluster: Cluster) -> list[int]:
     return [*servers(cluster), *cluster.stores, *cluster.client_ids]
 
 
-def nodes_of(cluster: Cluster, others: str) -> Sequence[int]:
-    """Return the nodes that a value of `others` names. In ZooKeeper mode, "controllers" means the brokers."""
+def others_of(injection: Injection) -> Sequence[int]:
+    """Return the nodes that `other` or `others` names. In ZooKeeper mode, "controllers" means the brokers."""
+    cluster, fault = injection.cluster, injection.fault
+    if fault.other is not None:
+        return injection.resolve_others(fault.other)
     return {
         "controllers": cluster.controllers or cluster.brokers,
         "brokers": cluster.brokers,
         "clients": cluster.client_ids,
         "zookeepers": cluster.zookeepers,
-    }[others]
+    }[str(fault.others)]
 
 
 def links_between(nodes: Sequence[int], others: Sequence[int], inward: bool, outward: bool) -> list[Link]:

@@ -43,6 +43,7 @@ class Pause(ProcessKind):
     """
 
     name = "pause"
+    example = "pause active-controller for 2s"
     description = "{nodes} was paused (a GC pause)"
     may = ("remains",)
     heal_rank = 1
@@ -95,6 +96,7 @@ class Kill(StopKind):
     """
 
     name = "kill"
+    example = "kill broker 1 at 3s for 4s"
     description = "{nodes} was killed"
     may = ("remains",)
     milder = "pause"
@@ -112,6 +114,7 @@ class PowerLoss(StopKind):
     """
 
     name = "power-loss"
+    example = "power-loss leader orders-0 for 5s"
     description = "{nodes} was without power"
     may = ("remains",)
     milder = "kill"
@@ -129,6 +132,7 @@ class Shutdown(StopKind):
     """
 
     name = "shutdown"
+    example = "shutdown broker 1 for 5s"
     description = "{nodes} was shut down"
     milder = "pause"
 

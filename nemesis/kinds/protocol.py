@@ -77,6 +77,7 @@ class Fail(ProtocolKind):
     """
 
     name = "fail"
+    example = "fail Produce with NOT_ENOUGH_REPLICAS for 5s"
     needs = ("request", "error")
     may = ("times", "applied", "realistic", "subject", "peers", "delay_us", "sticky")
     unmet = "no {request} came that could get the error"
@@ -93,6 +94,7 @@ class Throttle(ProtocolKind):
     """
 
     name = "throttle"
+    example = "throttle by 500ms for 5s"
     needs = ("delay_us",)
     may = ("request", "times")
     unmet = "no {request} came that can be throttled"
@@ -109,6 +111,7 @@ class StaleMetadata(ProtocolKind):
     """
 
     name = "stale-metadata"
+    example = "stale-metadata for 5s"
     may = ("times",)
     unmet = "no Metadata request came after a change; let a leader change during the fault"
     description = "{nodes} gave clients stale metadata"
@@ -122,6 +125,7 @@ class CloseIdle(ProtocolKind):
     """
 
     name = "close-idle"
+    example = "close-idle by 1s for 5s"
     needs = ("delay_us",)
     may = ("times",)
     unmet = "no connection was idle for that long"
@@ -138,6 +142,7 @@ class EvictFetchSessions(ProtocolKind):
     """
 
     name = "evict-fetch-sessions"
+    example = "evict-fetch-sessions for 5s"
     may = ("times", "subject", "peers")
     unmet = "no incremental fetch came; some clients, such as librdkafka, use no fetch sessions"
     description = "{nodes} evicted fetch sessions"
@@ -154,6 +159,7 @@ class ExpireLogin(ProtocolKind):
     """
 
     name = "expire-login"
+    example = "expire-login for 5s"
     may = ("delay_us", "times")
     unmet = "no client's session expired; clients have sessions only with --user or --oauth"
     description = "{nodes} let the logins of clients expire"
@@ -170,6 +176,7 @@ class RefuseLogin(ProtocolKind):
     """
 
     name = "refuse-login"
+    example = "refuse-login for 5s"
     may = ("times", "peers")
     unmet = "no client tried to log in; clients do that only with --user or --oauth"
     description = "{nodes} refused logins"

@@ -1,11 +1,14 @@
 """Repeated pauses and restarts, and slow processes."""
 
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
+from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
-from fencepost.nemesis.kinds.partitions import nodes_of
+from fencepost.nemesis.kinds.partitions import others_of
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, freeze, start_again, thaw
 from fencepost.nemesis.kinds.traffic import period, random_period
 
@@ -57,6 +60,7 @@ class Stutter(PeriodicKind):
     """
 
     name = "stutter"
+    example = "stutter broker 1 every 1s for 5s"
     heal_rank = 1
     milder = "pause"
     description = "{nodes} was paused briefly every {period_us}"
@@ -76,6 +80,7 @@ class RestartLoop(PeriodicKind):
     """
 
     name = "restart-loop"
+    example = "restart-loop broker 1 every 2s for 6s"
     milder = "kill"
     description = "{nodes} was killed and started again every {period_us}"
 
@@ -100,23 +105,32 @@ class RollingRestart(Kind):
     """
 
     name = "rolling-restart"
+    example = "rolling-restart brokers"
     plane = "process"
     needs = ("others", "period_us")
+    may = ("other", "whole")
     ignores = ("target",)
     has_target = False
-    description = "{nodes} were restarted one after the other"
+    description = "a rolling restart of {nodes} was under way"
+
+    def lacking(self, fields: Mapping[str, Any]) -> list[str]:
+        return [name for name in super().lacking(fields) if name != "period_us" or not fields.get("whole")]
 
     def inject(self, injection: Injection) -> None:
-        injection.remaining = injection.rng.shuffled(nodes_of(injection.cluster, str(injection.fault.others)))
+        injection.remaining = injection.rng.shuffled(others_of(injection))
         if not injection.remaining:
             injection.skip("there is no such node")
             return
+        if (fault := injection.fault).period_us is None:
+            injection.fault = replace(fault, period_us=max(1_000, fault.duration_us // len(injection.remaining)))
         injection.record(sorted(injection.remaining))
         self._next(injection)
 
     def undo(self, injection: Injection) -> None:
         """Start the node that is down. The nodes that have not had their turn are left running."""
         self._back(injection)
+        for node in sorted(injection.remaining) if injection.fault.whole else ():
+            injection.skip(SkipReason.of("it ended before the turn of {node}", node))
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
         """Choose a period that may or may not be long enough for a node to recover."""
@@ -126,6 +140,8 @@ class RollingRestart(Kind):
 
     def _next(self, injection: Injection) -> None:
         if not injection.remaining:
+            if injection.fault.whole:
+                injection.end_early()
             return
         node = injection.remaining.pop(0)
         if injection.cluster.is_running(node):
@@ -133,6 +149,8 @@ class RollingRestart(Kind):
             injection.hold(DOWN, node)
             injection.cluster.shut_down(node)
             injection.after(period(injection) // 2, self._back)
+        elif injection.fault.whole:
+            injection.skip(SkipReason.of("{node} is down already", node))
         injection.after(period(injection), self._next)
 
     def _back(self, injection: Injection) -> None:
@@ -149,6 +167,7 @@ class SlowNode(ProcessKind):
     """
 
     name = "slow-node"
+    example = "slow-node broker 1 by 5ms for 5s"
     needs = ("delay_us",)
     milder = "pause"
     heal_rank = 1

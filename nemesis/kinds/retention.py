@@ -3,7 +3,7 @@
 from fencepost.histories.event import OK
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary import AppCommit, AppFetch, OffsetCommitAccepted
-from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+from fencepost.nemesis.kinds.kind import FOR_APPLICATIONS, Injection, Kind, kind
 
 
 @kind
@@ -17,6 +17,8 @@ class Retention(Kind):
     """
 
     name = "retention"
+    example = "retention topic=orders"
+    example_options = FOR_APPLICATIONS
     plane = "administration"
     has_target = False
     may = ("topic",)

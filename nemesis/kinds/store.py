@@ -14,6 +14,7 @@ class StoreKind(WholeClusterKind):
 
     modes: ClassVar[tuple[Mode, ...]] = ("kraft",)
     only_if_named = True
+    example_options = "--workload tiered"
 
     def links(self, injection: Injection) -> list[Link]:
         return links_between(injection.cluster.stores, injection.cluster.brokers, True, True)
@@ -34,6 +35,7 @@ class StoreOutage(StoreKind):
     """
 
     name = "store-outage"
+    example = "store-outage for 5s"
     description = "the remote store was cut off"
 
 
@@ -45,6 +47,7 @@ class SlowStore(StoreKind):
     """
 
     name = "slow-store"
+    example = "slow-store by 300ms for 5s"
     needs = ("latency_us",)
     description = "the remote store was slow"
 
@@ -70,6 +73,7 @@ class LoseStoreAnswers(StoreKind):
     """
 
     name = "lose-store-answers"
+    example = "lose-store-answers for 5s"
     description = "the remote store's answers to writes were lost"
 
     def links(self, injection: Injection) -> list[Link]:

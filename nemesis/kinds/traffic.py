@@ -25,8 +25,8 @@ class Flap(OthersKind):
     """
 
     name = "flap"
+    example = "flap broker 1 from broker 2 every 1s for 5s"
     needs = ("others", "period_us")
-    may = ("direction",)
     milder = "cut-roles"
     description = "{nodes} was repeatedly cut off from {others}, every {period_us},"
 
@@ -60,8 +60,8 @@ class LatencySpikes(OthersKind):
     """
 
     name = "latency-spikes"
+    example = "latency-spikes broker 1 by 300ms every 1s for 5s"
     needs = ("others", "latency_us", "period_us")
-    may = ("direction",)
     milder = "slow"
     description = "messages between {nodes} and {others} had latency spikes of up to {latency_us}"
 
@@ -104,8 +104,8 @@ class PacketLoss(OthersKind):
     """
 
     name = "loss"
+    example = "drop from broker 1 to brokers by 20% for 5s"
     needs = ("others", "loss_per_mille")
-    may = ("direction",)
     description = "{loss_per_mille} of the packets between {nodes} and {others} were lost"
 
     def begin(self, injection: Injection) -> None:
@@ -129,7 +129,7 @@ class Hold(OthersKind):
     """
 
     name = "hold"
-    may = ("direction",)
+    example = "hold from broker 1 to controllers for 5s"
     milder = "cut-roles"
     description = "messages on the open connections between {nodes} and {others} were held"
 
@@ -183,6 +183,7 @@ class HoldMessage(MessageKind):
     """
 
     name = "hold-message"
+    example = "hold-message at sent:ProduceRequest for 2s"
     families = (SENT, ANSWERED)
     heal_rank = 0
     description = "one {message} of {nodes} to {others} was held"
@@ -205,6 +206,7 @@ class ResetAtMessage(MessageKind):
     """
 
     name = "reset-at-message"
+    example = "reset-at-message at sent:ProduceRequest"
     description = "a connection of {nodes} to {others} was reset in place of one {message}"
 
     def hit(self, injection: Injection) -> bool:
@@ -220,6 +222,8 @@ class Reset(OthersKind):
     """
 
     name = "reset"
+    example = "reset broker 1 from clients"
+    may = ("other",)
     description = "the connections between {nodes} and {others} were reset"
 
     def begin(self, injection: Injection) -> None:

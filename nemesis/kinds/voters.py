@@ -73,6 +73,7 @@ class AddController(VotersKind):
     """
 
     name = "add-controller"
+    example = "add-controller for 5s"
     has_target = False
     ignores = ("target",)
     description = "operators asked to make {nodes} a voter of the quorum"
@@ -104,6 +105,7 @@ class RemoveController(VotersKind):
     """
 
     name = "remove-controller"
+    example = "remove-controller standby-controller for 5s"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
     description = "operators asked to remove {nodes} from the quorum's voters"
 
@@ -134,6 +136,7 @@ class MoveController(VotersKind):
     """
 
     name = "move-controller"
+    example = "move-controller standby-controller"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
     description = "{nodes} was moved to another host, with its disk,"
 

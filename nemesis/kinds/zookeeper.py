@@ -19,6 +19,7 @@ class ExpireSession(ProcessKind):
     """
 
     name = "expire-session"
+    example = "expire-session broker 1"
     description = "the ZooKeeper session of {nodes} was ended"
     modes = ("zk",)
 
@@ -39,6 +40,7 @@ class SlowController(ProcessKind):
     """
 
     name = "slow-controller"
+    example = "slow-controller active-controller by 50ms for 5s"
     description = "the controller of {nodes} took {delay_us} longer for each event"
     needs = ("delay_us",)
     heal_rank = 3
@@ -71,6 +73,7 @@ class DeleteController(Kind):
     """
 
     name = "delete-controller"
+    example = "delete-controller at 3s"
     description = "an operator deleted /controller, which {nodes} held,"
     plane = "process"
     modes = ("zk",)

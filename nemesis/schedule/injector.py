@@ -14,7 +14,7 @@ from typing import Any
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, stream_number
-from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
+from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, is_set, resolve_all
 from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.kinds.process import DOWN
@@ -183,7 +183,7 @@ class Injector:
         )
         if is_around_step and set(running).isdisjoint(nodes):
             nodes = [rng.choice(running)]
-        if fault.target.get("role") == "rack":
+        if fault.target.get("role") == "rack" and "and" not in fault.target:
             nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
             injection = Injection(self._cluster, index, fault, rng, self._bindings, self._holds)
@@ -214,7 +214,9 @@ class Injector:
     def _why_skipped(self, injection: Injection) -> str | None:
         fault = injection.fault
         if KINDS[fault.kind].has_target and not injection.nodes:
-            return "no node fits the target"
+            return "too few nodes fit the target" if is_set(fault.target) else "no node fits the target"
+        if not fault.is_plain:
+            return "this kind of run takes no range and no `every`"
         why = self._cluster.cannot(fault.kind, injection.node)
         return self._must_stay(injection.nodes, fault.asked) if why is None and fault.remains else why
 

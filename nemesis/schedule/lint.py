@@ -45,7 +45,7 @@ def check_hand_written(
             or _target_is_down(index, faults)
         )
         if wrong is not None:
-            raise FaultError(f"{where}: fault {index}: {wrong}")
+            raise FaultError(f"{where}: fault {index}: {wrong}", fault.kind)
 
 
 def _earliest_us(fault: Fault) -> int:
@@ -166,6 +166,8 @@ def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
         is_certain = has_trait(other.kind, Trait.KILLS_PROCESS) and (
             other.asked or not has_trait(other.kind, Trait.WIPES_DISK)
         )
+        if fault.up_to or other.up_to:  # the seed decides whether they overlap
+            continue
         if not is_certain or other.at_us is None or other.target.get("id") != fault.target["id"] or position == index:
             continue
         ends_us = None if other.remains else other.at_us + other.duration_us

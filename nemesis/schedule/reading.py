@@ -11,12 +11,27 @@ from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, Trigger, trigger_from_data
-from fencepost.nemesis.core.fields import AT, CATASTROPHIC, DRAWS, DURATION, FIELDS, FORCED, PART_OF, FaultError
+from fencepost.nemesis.core.fields import (
+    AT,
+    CATASTROPHIC,
+    DRAWS,
+    DURATION,
+    EVERY,
+    FIELDS,
+    FORCED,
+    PART_OF,
+    REPEATS,
+    FaultError,
+)
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.core.targets import check_target
+from fencepost.nemesis.core.targets import check_target, is_set, members
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 
-_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond", "part_of")
+_COMMON = (
+    *("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond", "part_of"),
+    *("every_us", "repeats", "up_to"),
+)
 
 
 def kinds_of(mode: Mode) -> tuple[str, ...]:
@@ -83,12 +98,39 @@ def fault_from_data(data: Any, where: str) -> Fault:
         beyond=CATASTROPHIC.read(data.get("beyond", False), "beyond", where),
         until=trigger_from_data(data["until"], where, "until") if "until" in data else None,
         part_of=PART_OF.read(data.get("part_of"), "part_of", where),
+        every_us=EVERY.read(data["every_us"], "every_us", where) if "every_us" in data else None,
+        repeats=REPEATS.read(data["repeats"], "repeats", where) if "repeats" in data else None,
+        up_to=_upper_ends(data, where) if "up_to" in data else None,
         **_own_fields(data, where),
     )
-    refusal = KINDS[fault.kind].trigger_refusal(fault.at_point)
+    refusal = KINDS[fault.kind].trigger_refusal(fault.at_point) or _repetition_refusal(fault)
     if refusal is not None:
         raise FaultError(f"{where}: {refusal}")
     return fault
+
+
+def _upper_ends(data: dict[str, Any], where: str) -> dict[str, int]:
+    ends = data["up_to"]
+    if not isinstance(ends, dict) or not all(
+        str(name).endswith("_us") and type(data.get(name)) is int for name in ends
+    ):
+        raise FaultError(f'{where}: up_to must name times of the fault; write a range, such as "duration": "1s..30s"')
+    for name, high_us in ends.items():
+        if FIELDS.get(name, AT).read(high_us, name, where) < data[name]:
+            raise FaultError(f"{where}: {name.removesuffix('_us')}: a range begins with its lower end, as in 1s..30s")
+    return dict(ends)
+
+
+def _repetition_refusal(fault: Fault) -> str | None:
+    if fault.every_us is None:
+        if fault.repeats is None:
+            return None
+        return f"{fault.kind} repeats for its duration" if fault.period_us else "a number of repeats needs `every`"
+    if fault.at_point is not None or fault.remains:
+        return "a fault that waits for a point, or that remains, cannot have `every`"
+    if fault.longest_us("duration_us") >= fault.every_us:
+        return "the duration is that of one occurrence, so it must be shorter than `every`"
+    return None
 
 
 def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
@@ -106,7 +148,8 @@ def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
             if name not in names:
                 raise FaultError(
                     f"{where}: fault {index}: {field_name} is {name!r:.60}, but no fault has that name; "
-                    + (did_you_mean(name, names) if names else 'give one a "name"')
+                    + (did_you_mean(name, names) if names else 'give one a "name"'),
+                    fault.kind,
                 )
     return faults
 
@@ -121,7 +164,7 @@ def references(fault: Fault) -> list[tuple[str, str]]:
         if (value := getattr(trigger, name)) is not None
     ]
     for target in (fault.target, fault.other or {}, *(trigger.on or {} for trigger in triggers)):
-        found += [(name, target[name]) for name in ("name", "but") if name in target]
+        found += [(name, member[name]) for member in members(target) for name in ("name", "but") if name in member]
     return found
 
 
@@ -144,6 +187,8 @@ def renamed(faults: Sequence[Fault], suffix: str) -> list[Fault]:
         return {
             field: changed(value)
             if isinstance(value, dict)
+            else list(map(changed, value))
+            if field == "and"
             else value + suffix
             if field in ("name", "but", "by", "after") and value in names
             else value
@@ -189,7 +234,7 @@ def _has_targets(fault: Fault, names: Container[str | None]) -> bool:
     has_occurrence = fault.at_point is None or _can_fire(fault.at_point, names)
     return all(
         target.get("name") in names and (has_occurrence or target.get("role") not in ("here", "peer"))
-        for target in (fault.target, fault.other or {})
+        for target in (*members(fault.target), *members(fault.other or {}))
     )
 
 
@@ -201,12 +246,14 @@ def _without_missing_names(fault: Fault, names: Container[str | None]) -> Fault:
     """Return the fault without its references to faults that are not among `names`."""
 
     def without_missing_but(target: Mapping[str, Any]) -> dict[str, Any]:
-        return {name: value for name, value in target.items() if name != "but" or value in names}
+        kept = {name: value for name, value in target.items() if name != "but" or value in names}
+        return kept | ({"and": list(map(without_missing_but, kept["and"]))} if "and" in kept else {})
 
     def repaired(trigger: Trigger | None) -> Trigger | None:
         if trigger is None or not _can_fire(trigger, names):
             return None
-        on = without_missing_but(trigger.on) if trigger.on and trigger.on.get("name") in names else None
+        is_known = all(member.get("name") in names for member in members(trigger.on or {}))
+        on = without_missing_but(trigger.on) if trigger.on and is_known else None
         return replace(
             trigger,
             by=trigger.by if trigger.by in names else None,
@@ -238,15 +285,20 @@ def _target(data: dict[str, Any], where: str) -> dict[str, Any]:
     wrong = check_target(data["target"])
     if wrong is not None:
         raise FaultError(f"{where}: target: {wrong}")
+    if is_set(data["target"]) and not kind.has_target and kind.plane not in CLIENT_PLANES:
+        raise FaultError(f"{where}: {kind.name} has no target; take it out")
     return dict(data["target"])
 
 
 def _own_fields(data: dict[str, Any], where: str) -> dict[str, Any]:
     """Read the fields that are specific to the fault's kind. Raises FaultError for a missing, unknown or wrong one."""
     kind = KINDS[data["kind"]]
-    for name in kind.needs:
-        if name not in data:
-            raise FaultError(f"{where}: {kind.name} needs {name.removesuffix('_us')}: {FIELDS[name].type.allowed}")
+    for name in kind.lacking(data):
+        raise FaultError(f"{where}: {kind.name} needs {name.removesuffix('_us')}: {FIELDS[name].type.allowed}")
+    if "other" in kind.may and "other" in data and "others" in data:
+        raise FaultError(f"{where}: other and others say the same; keep one of them")
+    if isinstance(data.get("other"), dict) and (wrong := check_target(data["other"])):
+        raise FaultError(f"{where}: other must be a target: {wrong}")
     own: dict[str, Any] = {}
     for name in data:
         if name in _COMMON:

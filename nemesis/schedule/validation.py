@@ -23,6 +23,8 @@ from fencepost.nemesis.core.events import (
 from fencepost.nemesis.core.failpoints import points_of
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.target_text import target_text
+from fencepost.nemesis.core.targets import NODE_TYPES, is_set, members, wanted_count
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import MOST_BROKERS
 from fencepost.nemesis.kinds.kind import CLIENT_PLANES
@@ -74,12 +76,12 @@ def _grown(nodes: tuple[int, ...], added: int, most: int) -> tuple[int, ...]:
 def targets_of(fault: Fault) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield (field name, target) for each target that the fault uses."""
     if KINDS[fault.kind].has_target or (fault.target and KINDS[fault.kind].plane in CLIENT_PLANES):
-        yield "target", fault.target
-    if fault.other is not None and "other" in KINDS[fault.kind].needs:
-        yield "other", fault.other
+        yield from (("target", member) for member in members(fault.target))
+    if fault.other is not None and "other" not in KINDS[fault.kind].ignores:
+        yield from (("other", member) for member in members(fault.other))
     for name, trigger in fault.triggers.items():
         if trigger.on is not None:
-            yield f"{name}: on", trigger.on
+            yield from ((f"{name}: on", member) for member in members(trigger.on))
 
 
 def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> None:
@@ -89,6 +91,7 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
         wrong = (
             _wrong_mode(fault, topology.mode, topology.steps)
             or _unknown_node(fault, nodes)
+            or _too_few_nodes(fault, nodes)
             or _unknown_rack(fault, topology)
             or _impossible_target(fault)
         )
@@ -98,7 +101,7 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
                 f"{topology.log_directories}"
             )
         if wrong is not None:
-            raise FaultError(f"{where}: fault {index}: {wrong}")
+            raise FaultError(f"{where}: fault {index}: {wrong}", fault.kind)
 
 
 def _wrong_mode(fault: Fault, mode: Mode, steps: int) -> str | None:
@@ -151,6 +154,23 @@ def _unknown_node(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | N
     return None
 
 
+def most_with_role(role: str, nodes: Mapping[str, tuple[int, ...]]) -> int:
+    """Return how many nodes can have a role at once. nodes: the result of `Topology.nodes_with`."""
+    if role in ("server", "rack", "plugin"):
+        return len({node for name, ids in nodes.items() if name != "clients" for node in ids})
+    node_type = next((name for name in NODE_TYPES if name in role), "broker")
+    return len(nodes.get(f"{node_type}s", nodes.get("brokers", ())))
+
+
+def _too_few_nodes(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | None:
+    for name, target in targets_of(fault):
+        if "count" in target:
+            most = most_with_role(target["role"], nodes)
+            if not 0 < wanted_count(target, most) <= most:
+                return f"{name}: there cannot be {target_text(target)}, because the cluster has at most {most}"
+    return None
+
+
 def _unknown_rack(fault: Fault, topology: Topology) -> str | None:
     """Return the problem if the fault names a rack that does not exist."""
     for name, target in targets_of(fault):
@@ -172,7 +192,7 @@ def _impossible_target(fault: Fault) -> str | None:
         if target["role"] == "peer" and (fault.at_point is None or not has_peer(fault.at_point.point)):
             return f"{name}: peer is the other end of a message; use it with a point such as received:VoteRequest"
     one_node = fault.target.get("role") in ("node", "rack", "here", "peer", "previous", "struck")
-    if fault.kind == "link" and fault.other == fault.target and one_node:
+    if fault.other == fault.target and one_node and not is_set(fault.target):
         return "other is the target itself; a link needs two different ends"
     return None
 

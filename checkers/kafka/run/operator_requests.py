@@ -20,17 +20,30 @@ OPERATION_OF_FAULT = {
     "delete-topic": "delete-topic",
     "alter-config": "alter-config",
 }
+#: A client records these errors itself, when no response has come.
+_WITHOUT_RESPONSE = (None, "NEVER_SENT", "TIMED_OUT", "DISCONNECTED")
+
+
+def answer_words(completion: ev.Operation | None) -> str:
+    """Describe how the request of a fault has ended."""
+    if completion is not None and completion.type == OK:
+        return "its request was accepted"
+    if completion is None or completion.error in _WITHOUT_RESPONSE:
+        return "its request got no answer"
+    return f"its request got {completion.error}"
 
 
 class OperatorRequests:
     """Follows each administrative fault until the cluster answers its request, or the metadata shows its effect.
 
     unconfirmed: the faults for which neither has happened so far.
+    completions: the last completion of each fault's request, by the fault's position.
     """
 
     def __init__(self, state: SharedState) -> None:
         self._state = state
         self.unconfirmed: list[ev.Injected] = []
+        self.completions: dict[int | None, ev.Operation] = {}
         #: The operator sends one request at a time, in the order of the faults.
         self._queued: list[ev.Injected] = []
         self._sent: ev.Injected | None = None
@@ -50,11 +63,14 @@ class OperatorRequests:
 
     def _on_operation(self, event: ev.Operation) -> None:
         if event.type == INVOKE:
-            self._sent = next((fault for fault in self._queued if _is_request_of(fault, event)), None)
+            self._sent = next((fault for fault in self._queued if is_request_of(fault, event)), None)
             if self._sent is not None:
                 self._queued.remove(self._sent)
+            return
+        if self._sent is not None:
+            self.completions[self._sent.fault] = event
         # A refusal counts too, because it may be what the schedule is to show.
-        elif self._sent in self.unconfirmed and event.type in (OK, FAIL) and event.error != "NEVER_SENT":
+        if self._sent in self.unconfirmed and event.type in (OK, FAIL) and event.error != "NEVER_SENT":
             self.unconfirmed.remove(self._sent)
 
     def _has_taken_effect(self, fault: ev.Injected) -> bool:
@@ -70,7 +86,8 @@ class OperatorRequests:
         return any(_is_effect_of(fault, change) for change in changes)
 
 
-def _is_request_of(fault: ev.Injected, invocation: ev.Operation) -> bool:
+def is_request_of(fault: ev.Injected, invocation: ev.Operation) -> bool:
+    """Return whether this is the request that a fault of `OPERATION_OF_FAULT` makes."""
     is_undoing = isinstance(invocation, ev.AlterConfig) and invocation.value_ is None
     return (
         invocation.f == OPERATION_OF_FAULT[fault.f]

@@ -4,7 +4,8 @@ There is a claim for each fault that the user wrote, and for each kind that `--f
 schedule as a whole: any generated fault may be skipped, but not all of them.
 
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
-begins at the moment when all faults end, or reaches its `until` at the moment when it begins.
+begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on
+several nodes has an event with an `error` for each node that it missed, and one such event leaves its claim open.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
@@ -22,7 +23,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
-from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, OperatorRequests
+from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, OperatorRequests, answer_words
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -45,7 +46,6 @@ _NEEDS_TIME = (
 )
 
 
-_UNANSWERED = "its request got no answer, and had no effect"
 _SCHEDULE = ClaimId(ClaimKind.FAULT)
 NO_FAULT_INJECTED = Gap(GapKind.NO_FAULT, "no fault of the schedule was injected, so the run says nothing about faults")
 
@@ -151,16 +151,19 @@ class RequestedFaults(BaseChecker):
         for fault in self._operator.unconfirmed:
             if fault.fault in self._requested:
                 self._skipped.setdefault(
-                    fault.fault, f"fault {fault.fault}, {fault.f} at {seconds(fault.time_us)}: {_UNANSWERED}"
+                    fault.fault, f"fault {fault.fault}, {fault.f} at {seconds(fault.time_us)}: {self._in_vain(fault)}"
                 )
         for index in self.header.requested_faults:
             if index in injected and index not in self._skipped:
                 self.claims[ClaimId(ClaimKind.FAULT, str(index))].confirm()
-        self._report_skipped()
+        self._report_skipped(injected)
         for kind in self.header.named_faults:
             self._settle_kind(kind)
         self.notes += self._not_reached.values()
         return super().finish()
+
+    def _in_vain(self, fault: ev.Injected) -> str:
+        return f"{answer_words(self._operator.completions.get(fault.fault))}, and had no effect"
 
     def _settle_schedule(self, injected: int) -> None:
         claim, scheduled = self.claims[_SCHEDULE], self.header.scheduled_faults
@@ -170,13 +173,16 @@ class RequestedFaults(BaseChecker):
         if scheduled and not injected:
             claim.leave_open(NO_FAULT_INJECTED)
 
-    def _report_skipped(self) -> None:
+    def _report_skipped(self, injected: set[int]) -> None:
         """Leave the claims of all skipped faults open, with one sentence."""
         if not self._skipped:
             return
         first, *others = self._skipped.values()
         more = f" and {len(others)} more" if others else ""
-        missed = f"a fault of the schedule was not injected ({first}{more})"
+        position = next(iter(self._skipped))
+        is_partial = position in injected and any(fault.error for fault in self._faults if fault.fault == position)
+        what = "reached only some of its nodes" if is_partial else "was not injected"
+        missed = f"a fault of the schedule {what} ({first}{more})"
         gap = Gap(GapKind.FAULT_MISSED, f"{missed}, so the run did not test the schedule{self._reason}")
         self.notes.append(gap.message)
         for index in self._skipped:
@@ -185,7 +191,7 @@ class RequestedFaults(BaseChecker):
     def _settle_kind(self, kind: str) -> None:
         claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))
         errors = [
-            _UNANSWERED if fault in self._operator.unconfirmed else fault.error
+            self._in_vain(fault) if fault in self._operator.unconfirmed else fault.error
             for fault in self._faults
             if is_meant_by(kind, fault.f)
         ]

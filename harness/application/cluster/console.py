@@ -14,14 +14,14 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.fault_lines import SYNTAX
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.lines import SYNTAX
 
 HELP = (
     f"A fault is {SYNTAX}. Without `for` it lasts until `heal`:",
     "  kill leader orders-0 for 5s",
     "  isolate broker 2",
-    "  slow broker 1 others=brokers latency=80ms",
+    "  delay broker 1 from brokers by 80ms",
     "  fail Produce with NOT_ENOUGH_REPLICAS for 3s",
     f"Scenarios: {', '.join(name for name, scenario in SCENARIOS.items() if not scenario.kills)}",
     "Also: heal, status, help, quit. `fencepost faults` lists all kinds.",

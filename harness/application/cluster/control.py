@@ -20,7 +20,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.fault_lines import SYNTAX
+from fencepost.nemesis.schedule.lines import SYNTAX
 
 _MOST_FAULTS, _MOST_GAPS = 100, 100
 

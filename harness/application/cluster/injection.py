@@ -8,6 +8,7 @@ A `FaultRecord` says which entries belong to which scenario. So the verdict can 
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from fencepost.harness.application.cluster.control import SkippedFaultError
 from fencepost.harness.application.dependencies.running import require_dependency
@@ -29,7 +30,9 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT, Injected
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, as_requested
+from fencepost.nemesis.schedule.occurrences import occurrences
 
 
 class FaultScheduler:
@@ -82,6 +85,7 @@ class FaultScheduler:
                 is_seeded |= fault.number > 1
                 if fault.aim is not None and fault.aim.label:
                     aimed[begin] = deployment.instances_of(fault.aim)
+        added = occurrences(added, partial(Stream, execution.spec.seed), None, first)
         for entry in added:
             # A fault for the calls to a dependency, such as a database, needs one that is configured.
             if has_trait(entry.kind, Trait.MEETS_CALLS):

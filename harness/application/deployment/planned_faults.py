@@ -6,9 +6,9 @@ from typing import Any
 from fencepost.harness.application.deployment.scenarios import SCENARIOS, Occurrence, PlannedFault, ScenarioAim
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, at_time
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.lines import typed_fault
 from fencepost.nemesis.schedule.reading import parse_fault
 
 #: Also a line such as "kill leader orders-0 for 5s", or an object as in a schedule file.
@@ -30,7 +30,7 @@ def planned_fault(given: GivenFault, where: str) -> PlannedFault:
         return given
     kind, *rest = given.split() or [""]
     # A single word, such as `crash`, is more likely half the name of a scenario than a synonym of a kind.
-    if kind and (typed_fault(given)["kind"] if rest else kind) not in KINDS:
+    if kind and not rest and kind not in KINDS:
         raise InputError(
             f"{kind!r:.60}: there is no such scenario or kind of fault; "
             f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}"

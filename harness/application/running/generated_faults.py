@@ -24,10 +24,18 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import groups, steps
 from fencepost.nemesis.generators.generator import Context, Generator, chain, mix, repeat, sometimes
 from fencepost.nemesis.generators.registry import Entry
-from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
+from fencepost.nemesis.generators.selection import (
+    ALL,
+    GENERAL,
+    members_of,
+    not_excluded,
+    selected_kinds,
+    split_excluded,
+)
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
 from fencepost.nemesis.kinds.dependencies import RejectCalls, SlowCalls
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 from fencepost.nemesis.kinds.protocol import EvictFetchSessions, Fail, RefuseLogin, StaleMetadata
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
@@ -84,7 +92,7 @@ class _Episode(NamedTuple):
 def application_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds that a value of `--faults` allows. Raises FaultError."""
     kinds: list[str] = []
-    for name in map(str.strip, selection.split(",")):
+    for name in map(str.strip, split_excluded(selection)[0].split(",")):
         if name in (CATASTROPHIC, *kinds_with(Trait.NEEDS_MESSAGE)):
             raise FaultError(f"{name} is for simulated clients only")
         if name == RefuseLogin.name:
@@ -93,9 +101,11 @@ def application_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
             kinds += _ALL
         elif name in _CLIENT_KINDS:
             kinds.append(name)
+        elif name in CLIENT_PLANES:
+            kinds += [kind for kind in members_of(name, list(_CLIENT_KINDS)) if kind != RefuseLogin.name]
         else:
             kinds += selected_kinds(name, mode)
-    return tuple(dict.fromkeys(kinds))
+    return not_excluded(list(dict.fromkeys(kinds)), selection)
 
 
 def generate_faults(

@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import re
 from typing import Any
 
 import click
@@ -45,15 +46,32 @@ def faults(options: FaultListOptions) -> int:
     formatter = click.HelpFormatter(max_width=100)
     for heading in dict.fromkeys(row["heading"] for row in rows):
         with formatter.section(heading.capitalize()):
-            formatter.write_dl([(row["name"], _words(row)) for row in rows if row["heading"] == heading])
+            section = [row for row in rows if row["heading"] == heading]
+            if options.what == "kinds":
+                _write_kinds(formatter, section)
+            else:
+                formatter.write_dl([(row["name"], _words(row)) for row in section])
+    if options.what == "kinds":
+        from fencepost.nemesis.schedule.lines import GRAMMAR
+
+        click.echo(f'A line for `fencepost run --fault "LINE"`:\n\n{GRAMMAR}\n')
     click.echo(formatter.getvalue().strip())
     return EXIT_VALID
 
 
+def _write_kinds(formatter: click.HelpFormatter, rows: list[dict[str, Any]]) -> None:
+    """Write each kind's effect, and below it the example, which is not wrapped, so that it can be copied."""
+    for row in rows:
+        text = _words(row | {"meaning": f"{row['name']}: {row['effect']} Stands for {row['meaning']}"})
+        formatter.write(click.wrap_text(f"{text}.", formatter.width, "  ", "    ") + "\n")
+        options = row["example_options"] and f" with {row['example_options']}"
+        is_long = len(row["example"] + options) + 8 > formatter.width
+        formatter.write(f'      "{row["example"]}"' + ("\n       " if is_long else "") + f"{options}\n")
+
+
 def _words(row: dict[str, Any]) -> str:
     only = "" if len(row["modes"]) != 1 else f" (--mode {row['modes'][0]} only)"
-    needs = f"; needs {', '.join(row['needs'])}" if row.get("needs") else ""
-    return f"{row['meaning']}{only}{needs}"
+    return f"{row['meaning']}{only}"
 
 
 def _kinds() -> list[dict[str, Any]]:
@@ -66,10 +84,20 @@ def _kinds() -> list[dict[str, Any]]:
             "modes": kind.modes,
             "needs": [*(["target"] if kind.has_target else []), *(name.removesuffix("_us") for name in kind.needs)],
             "meaning": _event(kind),
+            "effect": _effect(kind),
+            "example": kind.example,
+            "example_options": kind.example_options,
         }
         for kind in KINDS.values()
         if kind.modes
     ]
+
+
+def _effect(kind: object) -> str:
+    """Return the first sentence of a kind's docstring, with plain words for the fields that a line has as clauses."""
+    sentence = " ".join((type(kind).__doc__ or "").split()).partition(". ")[0] + "."
+    sentence = sentence.replace("nodes of type `others`", "nodes").replace("`others`", "other nodes")
+    return re.sub(r"`(\w+)_(us|ppm)`", lambda name: name[1].upper(), sentence)
 
 
 def _event(kind: object) -> str:

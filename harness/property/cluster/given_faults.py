@@ -12,7 +12,7 @@ from typing import Any
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.simulation.execution.plugin_use import check_plugins
-from fencepost.harness.simulation.plugins.faults import as_written, expanded
+from fencepost.harness.simulation.plugins.faults import as_written, expanded, own_names
 from fencepost.harness.simulation.schedules.schedule_file import (
     asked,
     check_field_names,
@@ -25,7 +25,9 @@ from fencepost.harness.simulation.spec.spec import RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.flags import Interface, spelled_for
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, as_requested
+from fencepost.nemesis.schedule.occurrences import occurrences
 from fencepost.nemesis.schedule.reading import parse_fault, references
 
 #: A list of faults, or the object of a schedule file.
@@ -47,7 +49,7 @@ def read_faults(faults: Faults, spec: RunSpec, where: str) -> list[dict[str, Any
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
     schedule: list[dict[str, Any]] = read_schedule(
-        [_plain(*placed) for placed in enumerate(faults)], where, ready_at(spec.profile)
+        [_plain(*placed) for placed in enumerate(faults)], where, ready_at(spec.profile), own_names(spec.plugins)
     )
     return asked(expanded(schedule, spec.plugins, partial(plugin_info, spec), where), where)
 
@@ -58,8 +60,10 @@ def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, w
     earlier: the spec of the steps so far.
     """
     first = len(earlier.faults or ())
-    written = expanded([as_written(_plain(0, fault))], earlier.plugins, partial(plugin_info, earlier), where, first)
+    given = as_written(_plain(0, fault), earlier.plugins)
+    written = expanded([given], earlier.plugins, partial(plugin_info, earlier), where, first)
     parts = [as_requested(parse_fault(part, f"{where}: fault {first}")) for part in written]
+    parts = occurrences(parts, partial(Stream, earlier.seed), None, first)
     check_plugins(earlier.plugins, parts)
     refers_back = any(references(part) or part.target.get("role") == "previous" for part in parts)
     if refers_back or any(part.name for part in parts):

@@ -33,6 +33,7 @@ from fencepost.histories.text.durations import duration, read_duration
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.lines import showing_example
 
 Workload = Iterable[dict[str, Any]] | str
 
@@ -68,9 +69,8 @@ def spec_of_run(
     if isinstance(faults, str | Iterator):
         faults = [faults] if isinstance(faults, str) else list(faults)
     spec = settings.spec if faults is None else replace(settings.spec, faults=read_faults(faults, settings.spec, where))
-    if faults is not None:
-        written = faults["faults"] if isinstance(faults, Mapping) else faults
-        spec = long_enough(spec, written, "duration" in settings.given, where)
+    written = faults["faults"] if isinstance(faults, Mapping) else faults or ()
+    spec = long_enough(spec, written, "duration" in settings.given, where)
     cluster = faults.cluster if isinstance(faults, GeneratedFaults) else context.generated
     if isinstance(workload, Iterable) and not isinstance(workload, str | Mapping):
         workload = list(workload)
@@ -90,7 +90,9 @@ def spec_of_run(
             note_cluster(settings.spec, spec)
     if run is not None and isinstance(workload, list):
         workload = list(run.portable_workload(workload, spec))
-    return _with_workload(with_required_quorum(spec), workload, TOPICS if cluster is None else cluster.topics, where)
+    topics = TOPICS if cluster is None else cluster.topics
+    with showing_example(written):
+        return _with_workload(with_required_quorum(spec), workload, topics, where)
 
 
 def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[str], where: str) -> RunSpec:

@@ -37,10 +37,10 @@ from fencepost.histories.vocabulary import OPERATIONS, Injected
 from fencepost.histories.workload import Op
 from fencepost.model.cluster.epoch_witness import StaleRequest
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
-from fencepost.nemesis.core.fault_lines import UNTIL_HEALED
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, later
 from fencepost.nemesis.core.spellings import stored_times
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.schedule.lines import UNTIL_HEALED
 
 #: The duration of one step, and the minimum length of the fault period.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000

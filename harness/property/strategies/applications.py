@@ -12,10 +12,12 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.examples import expect
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
+from fencepost.harness.property.strategies.faults import selection_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.generators.selection import kinds_among
 
 #: Those that every application reaches come first.
 _STEPS = ("working", "acknowledged", "producing", "fetched", "committing", "committed", "ending-transaction")
@@ -31,13 +33,14 @@ def application_faults(
 ) -> st.SearchStrategy[list[Fault]]:
     """Generate 1 to `max_size` faults for `virtual_cluster.run`. They shrink to fewer, earlier and shorter ones.
 
-    kinds: of reset, pause, isolate, shutdown and kill.
+    kinds: of reset, pause, isolate, shutdown and kill, in the words of `--faults`.
     longest: no fault lasts longer.
     hit_application: they also pause the coroutine, or end it and start it again from its beginning.
     Raises InputError.
     """
     longest_us = read_duration(longest)
-    if isinstance(kinds, str) or not kinds or not set(kinds) <= set(_OF_BROKERS) or longest_us <= 0 or max_size < 1:
+    kinds = kinds and kinds_among(selection_of(kinds), _OF_BROKERS)
+    if not kinds or not set(kinds) <= set(_OF_BROKERS) or longest_us <= 0 or max_size < 1:
         raise InputError(
             f"application_faults: kinds is a list of {', '.join(_OF_BROKERS)}; longest and max_size are above 0"
         )

@@ -35,10 +35,10 @@ from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
-from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.core.fields import FIELDS, FaultError
 from fencepost.nemesis.generators import groups, registry
 from fencepost.nemesis.generators.generator import Context
-from fencepost.nemesis.generators.selection import only_kinds
+from fencepost.nemesis.generators.selection import not_excluded, only_kinds, selected_kinds, split_excluded
 from fencepost.nemesis.generators.steps.choices import (
     ANY,
     brief_us,
@@ -49,7 +49,7 @@ from fencepost.nemesis.generators.steps.choices import (
 )
 from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
+from fencepost.nemesis.schedule.reading import kinds_of, without_dangling
 
 #: Start times and durations are multiples of this.
 _AT_US = 10_000
@@ -120,7 +120,7 @@ def faults(
     duration: the run's fault period, such as "4s"; by default the marker's. Without either, faults begin in the first
     4 s, and the period lasts until they have ended.
     topics: the topics whose replicas can be targets.
-    kinds: the kinds of fault to choose from; None for all.
+    kinds: the kinds of fault to choose from, in the words of `--faults`, such as `["crash"]`; None for all.
     """
     cluster = draw_cluster(draw, duration, topics)
     return draw(_faults(timing_of(marked_spec(mode, cluster)), topics, kinds))
@@ -201,12 +201,20 @@ def mild_faults(at_us: int, mode: Mode, topics: Sequence[str], kinds: Sequence[s
 def _kinds(kinds: Sequence[str] | None, mode: Mode) -> tuple[str, ...]:
     if kinds is None:
         return kinds_of(mode)
-    if isinstance(kinds, str) or not kinds:
+    selection = selection_of(kinds)
+    try:
+        names = map(str.strip, split_excluded(selection)[0].split(","))
+        chosen = [kind for name in names for kind in ((name,) if name in KINDS else selected_kinds(name, mode))]
+        return not_excluded(chosen, selection)
+    except FaultError as error:
+        raise InputError(f"kinds: {error}") from None
+
+
+def selection_of(kinds: Sequence[str]) -> str:
+    """Return the argument `kinds` as a value of `--faults`. Raises InputError if it is empty."""
+    if not kinds:
         raise InputError(f'kinds={kinds!r:.60}: must be a list of kinds, such as ["kill"], or None for all')
-    for name in kinds:
-        if name not in KINDS:
-            raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
-    return tuple(kinds)
+    return kinds if isinstance(kinds, str) else ",".join(map(str, kinds))
 
 
 @cache

@@ -28,6 +28,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.schedule.injector import Injector
 
@@ -223,7 +224,7 @@ def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector:
     for index, fault in enumerate(faults):
         missing = [
             target["id"]
-            for target in (fault.target, fault.other or {})
+            for target in (*members(fault.target), *members(fault.other or {}))
             if target.get("role") == "node" and target["id"] not in nodes
         ]
         if missing:

@@ -9,6 +9,7 @@ import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
@@ -35,10 +36,12 @@ from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import HistoryMode, Mode
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import is_general
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import named_kinds
+from fencepost.nemesis.schedule.occurrences import occurrences
 from fencepost.nemesis.schedule.reading import parse_fault
 
 
@@ -140,9 +143,12 @@ def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int
     own_us = (
         None if schedule.is_example else stored.get("duration_us") or own_duration_us(schedule.data, schedule.source)
     )
-    ends_us = [(fault.at_us or 0) + fault.duration_us + 1_000_000 for fault in schedule.faults]
+    seed = stored.get("seed", 1) if seed is None else seed
+    longest = [replace(fault, up_to=None, **dict[str, Any](fault.up_to or {})) for fault in schedule.faults]
+    faults = occurrences(longest, partial(Stream, seed), duration_us or own_us)
+    ends_us = [(fault.at_us or 0) + fault.duration_us + 1_000_000 for fault in faults]
     duration_us = duration_us or own_us or max(ends_us, default=DEFAULT_DURATION_US)
-    return RunRequest(stored.get("seed", 1) if seed is None else seed, duration_us, schedule.faults)
+    return RunRequest(seed, duration_us, schedule.faults)
 
 
 @contextmanager
@@ -173,6 +179,7 @@ def real_run(
         seed, duration_us, faults = request.seed, request.duration_us, request.faults
         if faults is None:
             faults = [parse_fault(fault, "generated") for fault in target.generate_schedule(seed, duration_us, kinds)]
+        faults = occurrences(faults, partial(Stream, seed), duration_us)
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
         announce(cluster, spec)
         with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:

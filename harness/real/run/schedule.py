@@ -15,7 +15,7 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.registry import TIMED
-from fencepost.nemesis.generators.selection import GENERAL, episodes_of_missing, selected_kinds
+from fencepost.nemesis.generators.selection import GENERAL, episodes_of_missing, selected_kinds, split_excluded
 from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
@@ -39,7 +39,7 @@ def kinds_for(cluster: RealCluster, selection: str, mode: Mode) -> tuple[str, ..
         if name in selection.split(","):
             raise FaultError(f"{name} is for the simulation only")
     selected = selected_kinds(selection, mode)
-    if selection not in ("all", "core"):
+    if split_excluded(selection)[0] not in ("all", "core"):
         return selected
     server = (*cluster.brokers, *cluster.zookeepers)[0]  # any one stands for all
     return tuple(

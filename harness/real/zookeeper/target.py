@@ -107,4 +107,6 @@ def _for_servers(fault: Fault) -> Fault:
 
 def _target(target: Mapping[str, Any]) -> dict[str, Any]:
     role = target.get("role")
-    return {"role": _ROLES[role]} if role in _ROLES else dict(target)
+    of_set = {"count": target["count"]} if "count" in target else {}
+    of_set |= {"and": list(map(_target, target["and"]))} if "and" in target else {}
+    return ({"role": _ROLES[role]} if role in _ROLES else dict(target)) | of_set

@@ -1,9 +1,13 @@
-"""What each fault that the user has written did: which node it hit in which role, and what followed."""
+"""What each fault that the user has written did: which nodes it reached, and what changed in the whole cluster."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.results.analysis.fault_roles import ACTIVE, CONTROLLER, ZOOKEEPER, roles_at_faults
+from fencepost.checkers.state.timeline import Timeline
+from fencepost.harness.results.analysis.fault_roles import ACTIVE, CONTROLLER, ROLES, ZOOKEEPER, roles_at_faults
+from fencepost.harness.results.analysis.operator_answers import OperatorAnswers
+from fencepost.harness.results.analysis.outages import measurement
+from fencepost.harness.results.analysis.outages.measurement import Availability, ChangeKind, RoleChange, availability
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -11,6 +15,11 @@ from fencepost.histories.header import FIRST_CLIENT_ID, Header
 from fencepost.histories.text.durations import rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import is_set
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.partitions import CutLink, OneWay, OthersKind
+from fencepost.nemesis.kinds.repeated import RollingRestart
+from fencepost.nemesis.kinds.traffic import MessageKind
 
 #: The targets that name any node of a type, and the ones that users mostly mean by them.
 _AMBIGUOUS = {"controller": "active-controller", "zookeeper": "zookeeper-leader"}
@@ -22,7 +31,9 @@ class FaultEffect(NamedTuple):
 
     fault: its position in the schedule.
     role: that of its node, as in the campaign's table of faults.
-    followed: the changes of roles from its beginning to its end. With several faults, another may have caused them.
+    nodes: those that it has reached.
+    followed: what changed until it and its outages ended. Another fault or the workload may have caused that.
+    answer: what its request got, if it is an operator's.
     """
 
     fault: int
@@ -32,75 +43,148 @@ class FaultEffect(NamedTuple):
     role: str
     hit: str
     followed: Sequence[str]
+    answer: str | None = None
 
     def words(self) -> str:
         """Return it as one line."""
         # A session can expire after a short fault has ended, so a failover may still follow.
         when = "" if has_trait(self.kind, Trait.INSTANT) else " while it lasted"
         followed = ", ".join(self.followed) or f"no leader or controller changed{when}"
-        return f"{self.kind}{self.hit}; {followed}"
+        return "; ".join(filter(None, (f"{self.kind}{self.hit}", self.answer, followed)))
 
 
 def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list[FaultEffect]:
     """Return the effect of each fault that was asked for. heal_us: when all faults end."""
-    effects = []
+    # A fault on several processes has an event for each.
+    parts: dict[int, list[tuple[ev.Injected, str]]] = {}
     for fault, role in roles_at_faults(header, events):
         if fault.asked and fault.fault is not None:
-            is_lasting = fault.duration_us and not has_trait(fault.f, Trait.INSTANT)
-            end_us = min(heal_us, fault.time_us + fault.duration_us) if is_lasting else heal_us
-            lasted = f" for {rounded_duration(end_us - fault.time_us)}" if is_lasting else ""
-            hit = f"{_hit_words(header, fault, role)} at {rounded_duration(fault.time_us)}{lasted}"
-            followed = _followed(events, fault, end_us)
-            effects.append(FaultEffect(fault.fault, fault.f, fault.time_us, fault.nodes, role, hit, followed))
+            parts.setdefault(fault.fault, []).append((fault, role))
+    if not parts:
+        return []
+    timeline = Timeline.of(header, events)
+    found, answers = availability(timeline, events[-1].time_us), OperatorAnswers(timeline, events)
+    effects = []
+    for position, ((fault, role), *further) in parts.items():
+        is_lasting = fault.duration_us and not has_trait(fault.f, Trait.INSTANT)
+        end_us = (timeline.fault_end_us(fault) or heal_us) if is_lasting else heal_us
+        if has_trait(fault.f, Trait.INSTANT):
+            end_us = next((other.time_us - 1 for other in timeline.faults if other.time_us > fault.time_us), heal_us)
+        nodes = [node for part, _ in parts[position] for node in _reached(timeline, part, end_us)]
+        role = ROLES[-1] if further else role
+        hit = _hit_words(timeline, fault, nodes, role) + _amount_words(fault) + f" at {rounded_duration(fault.time_us)}"
+        hit += f" for {rounded_duration(end_us - fault.time_us)}" if is_lasting else ""
+        answer = ", ".join(dict.fromkeys(filter(None, (answers.words(part) for part, _ in parts[position]))))
+        followed = _followed(found, fault, end_us)
+        effects.append(FaultEffect(position, fault.f, fault.time_us, nodes, role, hit, followed, answer or None))
     return effects
 
 
-def _hit_words(header: Header, fault: ev.Injected, role: str) -> str:
-    nodes = list(fault.nodes) if fault.node is None else [fault.node]
-    if len(nodes) != 1:
-        return f" of the nodes {', '.join(map(str, nodes))}" if nodes else ""
-    (node,) = nodes
+def _reached(timeline: Timeline, fault: ev.Injected, end_us: int) -> Sequence[int]:
+    """Return the nodes that a fault has hit. The event of a rolling restart has all that were to get a turn."""
+    if fault.f != RollingRestart.name:
+        return fault.nodes
+    stops = [stop for stop in timeline.later(fault.index, ev.NodeStopped) if stop.time_us <= end_us]
+    of_others = {(node, other.time_us) for other in timeline.faults if other is not fault for node in other.nodes}
+    return sorted(
+        {stop.node for stop in stops if stop.node in fault.nodes and (stop.node, stop.time_us) not in of_others}
+    )
+
+
+def _hit_words(timeline: Timeline, fault: ev.Injected, nodes: Sequence[int], role: str) -> str:
+    header = timeline.header
+    if not nodes:
+        return f" of {subject}" if (subject := fault.partition or fault.topic) else ""
+    if list(nodes) == [fault.node]:
+        hit = _node_words(header, fault, nodes[0], role)
+    else:
+        active = timeline.controller.at(fault.index).node
+        hit = _names(header, nodes) + (f" ({active} was the active controller)" if active in nodes else "")
+    senders, receivers = ({link[end] for link in fault.links or ()} for end in (0, 1))
+    if not isinstance(KINDS.get(fault.f), OthersKind | CutLink | OneWay | MessageKind):
+        return f" of {hit}"
+    others = _names(header, (senders | receivers).difference(nodes))
+    if senders == receivers:
+        return f" between {hit} and {others}" if others else f" among {hit}"
+    if senders <= set(nodes):
+        return f" from {hit} to {_names(header, receivers)}"
+    return f" from {_names(header, senders)} to {hit}"
+
+
+def _amount_words(fault: ev.Injected) -> str:
+    time_us, percent = fault.latency_us or fault.delay_us or fault.offset_us, fault.loss_per_mille / 10
+    amount = f" by {rounded_duration(time_us)}" if time_us else f" by {percent:g}%" if percent else ""
+    return amount + (f" every {rounded_duration(fault.period_us)}" if fault.period_us else "")
+
+
+def _names(header: Header, nodes: Iterable[int]) -> str:
+    """Return words such as "brokers 1, 2, controller 101"."""
+    types = {"broker": header.brokers, "controller": header.controllers, "ZooKeeper server": header.zookeepers}
+    types |= {"client": header.clients}
+    by_type: dict[str, list[str]] = {}
+    for node in sorted(nodes):
+        name = next((name for name, ids in types.items() if node in ids), "node")
+        by_type.setdefault(name, []).append(str(node - FIRST_CLIENT_ID if name == "client" else node))
+    return ", ".join(f"{name}{'s' * (len(ids) > 1)} {', '.join(ids)}" for name, ids in by_type.items())
+
+
+def _node_words(header: Header, fault: ev.Injected, node: int, role: str) -> str:
     if node in header.clients:
-        return f" of client {node - FIRST_CLIENT_ID}"
+        return f"client {node - FIRST_CLIENT_ID}"
     if role == ZOOKEEPER:
         aimed = _TARGET_ROLES.get(fault.target.get("role", ""))
-        return f" of ZooKeeper server {node}" + (f" ({aimed})" if aimed else "")
-    name = "broker" if node in header.brokers else "controller"
+        return f"ZooKeeper server {node}" + (f" ({aimed})" if aimed else "")
+    name = "broker" if node in header.brokers else "controller" if node in header.controllers else "node"
     if role == ACTIVE:
-        return f" of {name} {node} (the active controller)"
+        return f"{name} {node} (the active controller)"
     if role == CONTROLLER or node in header.controllers:
-        return f" of {name} {node} (a standby controller)"
+        return f"{name} {node} (a standby controller)"
     if "partition" in fault.target:
-        return f" of broker {node} ({fault.target['role']} of {fault.target['partition']})"
-    return f" of {name} {node}"
+        return f"broker {node} ({fault.target['role']} of {fault.target['partition']})"
+    return f"{name} {node}"
 
 
-def _followed(events: Sequence[Event], fault: ev.Injected, end_us: int) -> list[str]:
-    """Describe the first new controller, and the partitions that got another leader, until the fault's end."""
-    leaders: dict[str | None, int] = {}
-    moved: dict[str | None, int] = {}
-    words: list[str] = []
-    for event in events:
-        if event.time_us > end_us:
-            break
-        is_later = event.index > fault.index
-        if isinstance(event, ev.ControllerClaimed) and is_later and not words:
-            words.append(
-                f"node {event.node} was the new controller after {rounded_duration(event.time_us - fault.time_us)}"
-            )
-        elif isinstance(event, ev.LeaderStart):
-            # The workload moves leaders too, so only those count that leave a node which the fault has hit.
-            if is_later and leaders.get(event.key) in fault.nodes and leaders[event.key] != event.node:
-                moved.setdefault(event.key, event.time_us - fault.time_us)
-            leaders[event.key] = event.node
-    if moved:
-        words.append(f"{count(len(moved), 'partition')} had a new leader after {rounded_duration(max(moved.values()))}")
+def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]:
+    """Describe the changes of roles, and the services that were down without such a change."""
+    outages = [one for one in found.outages if fault.time_us <= one.from_us <= end_us]
+    # A failover may be complete only after a short fault has ended.
+    end_us = max([end_us, *(one.until_us for one in outages if one.ended and one.fault == fault.f)])
+    controllers, failovers, handovers, shrinks = (
+        [one for one in found.changes if one.kind is kind and one.event > fault.index and one.time_us <= end_us]
+        for kind in ChangeKind
+    )
+    words = []
+    if controllers:
+        who = f"node {controllers[0].node} was the new controller"
+        what = who if len(controllers) == 1 else f"a controller was elected {len(controllers)} times"
+        words.append(f"{what} after {_delays(controllers, fault)}")
+    elif any(one.what == measurement.CONTROLLER for one in outages):
+        words.append("there was no active controller for a time")
+    if moved := {one.key for one in failovers}:
+        words.append(f"{count(len(moved), 'partition')} had a new leader after {_delays(failovers, fault)}")
+    if leaderless := {one.key for one in outages if one.what == measurement.LEADER} - moved:
+        words.append(f"{count(len(leaderless), 'partition')} had no leader for a time")
+    if brokers := sorted({one.node for one in shrinks}):
+        who = f"broker{'s' * (len(brokers) > 1)} {', '.join(map(str, brokers))}"
+        words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")
+    if own := [one for one in handovers if one.key == fault.partition][:1]:
+        words.append(f"broker {own[0].node} led {fault.partition} after {_delays(own, fault)}")
+    if handed := {one.key for one in handovers} - moved - {fault.partition}:
+        words.append(f"{count(len(handed), 'leader')} moved by preferred election or reassignment")
     return words
+
+
+def _delays(changes: Sequence[RoleChange], fault: ev.Injected) -> str:
+    """Return when the changes came after the fault's beginning: one time if they are close, else the first and last."""
+    first_us, last_us = (changes[end].time_us - fault.time_us for end in (0, -1))
+    first = f"{rounded_duration(first_us)} to " if last_us - first_us >= measurement.SHORTEST_US else ""
+    return first + rounded_duration(last_us)
 
 
 def target_hints(schedule: Sequence[Fault]) -> list[str]:
     """Return a hint for each written target that means any node of a type, where one of them leads."""
-    roles = dict.fromkeys(fault.target.get("role") for fault in schedule if not fault.is_generated)
+    targets = [target for fault in schedule if not fault.is_generated for target in (fault.target, fault.other or {})]
+    roles = dict.fromkeys(target.get("role") for target in targets if not is_set(target))
     return [
         f"the target `{role}` is any {role}; for the one that leads, write `{_AMBIGUOUS[role]}`"
         for role in roles

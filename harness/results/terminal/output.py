@@ -109,7 +109,7 @@ def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
     screen.listed("hint", target_hints(spec.schedule))
     if spec.profile in ("campaign", SHORTENED):
         scaled = "timeouts are a tenth of Kafka's, but your faults' times are not scaled"
-        screen.listed("note", [f"{scaled}; --profile kafka-defaults has Kafka's own"])
+        screen.listed("note", [f"{scaled}; --profile kafka-timeouts has Kafka's own"])
 
 
 def _add_run(screen: Screen, result: "RunResult", with_nodes: bool) -> None:

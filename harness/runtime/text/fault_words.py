@@ -13,6 +13,8 @@ from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.events import is_of_application
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.core.target_text import target_text
+from fencepost.nemesis.core.targets import is_set
 
 #: Descriptions of target roles. Any other role is written as "a <role>".
 _TARGETS = {
@@ -23,6 +25,7 @@ _TARGETS = {
     "zookeeper-follower": "a ZooKeeper follower",
     "leader": "the leader of {partition}",
     "follower": "a follower of {partition}",
+    "replica": "a replica of {partition}",
     "coordinator": "the coordinator of {partition}",
     "node": "node {id}",
     "here": "the node that hit the failpoint",
@@ -51,7 +54,7 @@ def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:
         words += f" for {rounded_duration(fault.duration_us)}"
     if fault.until:
         words += f" or until {fault.until.point}"
-    given = [field for field in FIELDS if field != "remains" and getattr(fault, field) is not None]
+    given = [field for field in FIELDS if field not in ("remains", "whole") and getattr(fault, field) is not None]
     details = ", ".join(_field_words(field, getattr(fault, field), names) for field in given)
     words += f" ({details})" if details else ""
     return f"{words}, part of {fault.plugin_fault}" if fault.part_of else words
@@ -76,6 +79,8 @@ def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
 
     names: the words for the nodes of other faults, to which its fields `name` and `but` refer.
     """
+    if is_set(target) and (text := target_text(target)):
+        return text
     fields = dict(target)
     role = fields.pop("role")
     excluded = fields.pop("but", None)

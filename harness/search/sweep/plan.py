@@ -8,7 +8,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, stream_number
-from fencepost.nemesis.generators.selection import ALL, kinds_among
+from fencepost.nemesis.generators.selection import kinds_among
 from fencepost.nemesis.sequences.kraft import HERE
 
 _CRASHES = ("kill", "power-loss")
@@ -24,9 +24,9 @@ def swept_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     """Return the kinds of fault that --faults selects. Raises InputError for one that a sweep does not have."""
     kinds = tuple(kind for kind in _KINDS if kind != _EXPIRY or mode != "kraft")
     named = [_SYNONYMS.get(name, name) for name in kinds_among(selection, kinds)]
-    if others := [name for name in named if name not in (*kinds, ALL)]:
+    if others := [name for name in named if name not in kinds]:
         raise InputError(f"--faults {others[0]!r:.60}: in this mode a sweep has {', '.join(kinds)}; choose among these")
-    return tuple(kind for kind in kinds if kind in named or ALL in named)
+    return tuple(kind for kind in kinds if kind in named)
 
 
 class SweepCase(NamedTuple):

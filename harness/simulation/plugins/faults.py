@@ -9,12 +9,12 @@ from fencepost.harness.simulation.plugins.parts import PartKind, RunInfo
 from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, running
 from fencepost.histories.errors import InputError, PluginError
 from fencepost.histories.text.durations import read_duration
-from fencepost.nemesis.core.fault_lines import UNTIL_HEALED, typed_fault
 from fencepost.nemesis.core.faults import Fault, later, schedule_data
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.core.targets import ROLES
+from fencepost.nemesis.core.target_text import plugin_target
 from fencepost.nemesis.generators.selection import ALL, PLUGIN_PREFIX
+from fencepost.nemesis.schedule.lines import UNTIL_HEALED, typed_fault
 from fencepost.nemesis.schedule.reading import renamed, schedule_from_data
 
 #: Returns a new `RunInfo`, whose random numbers depend on this name.
@@ -44,10 +44,15 @@ def generate(plugins: Sequence[Plugin], kind: PartKind, name: str, new_info: Cal
     return results[0]
 
 
-def as_written(fault: Any) -> Any:
+def own_names(plugins: Sequence[Plugin]) -> list[str]:
+    """Return the names of the plugins' faults and targets, which a line may use."""
+    return [*functions_in(plugins, "fault"), *functions_in(plugins, "target")]
+
+
+def as_written(fault: Any, plugins: Sequence[Plugin]) -> Any:
     """Return a line, a `Fault` or a dict as the dict of a schedule file. Without a time, it begins at once."""
     if isinstance(fault, str):
-        return typed_fault(fault)
+        return typed_fault(fault, own=own_names(plugins))
     data = fault.to_data() if isinstance(fault, Fault) else fault
     if not isinstance(data, Mapping):
         return data
@@ -59,7 +64,9 @@ def parts_of(plugins: Sequence[Plugin], name: str, number: int, info_of: InfoOf,
     where, occurrence = f"the plugin's fault {name}", f"{name}/{number}"
     written = generate(plugins, "fault", name, lambda: info_of(occurrence))
     try:
-        parts = schedule_from_data([_with_targets(as_written(part), plugins, where) for part in written], where)
+        parts = schedule_from_data(
+            [_with_targets(as_written(part, plugins), plugins, where) for part in written], where
+        )
     except FaultError as error:
         raise PluginError(str(error)) from None
     return [replace(later(part, at_us), part_of=occurrence) for part in renamed(parts, f"/{occurrence}")]
@@ -72,11 +79,11 @@ def _with_targets(written: Any, plugins: Sequence[Plugin], where: str) -> Any:
     def converted(data: Any) -> Any:
         if not isinstance(data, dict):
             return data
-        if data.get("role") not in list(ROLES) and (name := python_name(data.get("role"))) in names:
+        if "partition" not in data and (name := plugin_target(str(data.get("role")), names)):
             return {**data, "role": "plugin", "function": name}
         return {key: converted(value) for key, value in data.items()}
 
-    return converted(stored_form(written, where))
+    return converted(stored_form(written, where, names))
 
 
 def python_name(name: object) -> str:

@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from fencepost.harness.simulation.plugins.faults import expanded
+from fencepost.harness.simulation.plugins.faults import expanded, own_names
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.spec import MIN_DURATION_US, RunSpec, plugin_info, with_required_quorum
@@ -36,9 +36,9 @@ from fencepost.histories.values import OBJECT_OF_TEXTS, FieldReader, whole
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.properties_file import Property
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, as_requested
 from fencepost.nemesis.core.spellings import stored_form, stored_times
+from fencepost.nemesis.schedule.lines import showing_example, typed_fault
 
 #: The fields with which a schedule replaces the generated workload and the default duration.
 _FIELDS = ("workload", "duration", "duration_us")
@@ -112,12 +112,13 @@ def given_schedule(
 
 def schedule_of(data: Any, source: str, spec: RunSpec | None = None, ready: str = "0s") -> GivenSchedule:
     """Read the content of a schedule file, with the arguments of `given_schedule`. Raises InputError."""
-    stored = read_schedule(data, source, ready)
+    stored = read_schedule(data, source, ready, own_names(spec.plugins) if spec else ())
     if spec is not None:
         spec = replace(spec, mode=mode_for(data, None, source)) if own_mode(data) else spec
         stored = expanded(stored, spec.plugins, partial(plugin_info, spec), source)
     if not is_spec(data):
-        stored = asked(stored, source)
+        with showing_example(written_faults(data)):
+            stored = asked(stored, source)
     return GivenSchedule(data, source, check_faults(stored, source), stored, False)
 
 
@@ -131,16 +132,16 @@ def procedures() -> dict[str, Path]:
     return {path.stem: path for path in sorted(_EXAMPLES.with_name("procedures").glob("*.json"))}
 
 
-def read_schedule(data: Any, where: str, ready: str = "0s") -> Any:
+def read_schedule(data: Any, where: str, ready: str = "0s", own: Sequence[str] = ()) -> Any:
     """Return the faults in the form of `spec.json`. Data that is not a schedule is returned for the caller to refuse.
 
-    ready: when a fault begins that is a line without a time.
+    ready: when a fault begins that is a line without a time. own: the plugins' faults and targets.
     Raises InputError, which names the fault and the field.
     """
     if not isinstance(faults := written_faults(data), list):
         return faults
-    written = (typed_fault(fault, ready) if isinstance(fault, str) else fault for fault in faults)
-    return [stored_form(fault, f"{where}: fault {index}") for index, fault in enumerate(written)]
+    written = (typed_fault(fault, ready, own) if isinstance(fault, str) else fault for fault in faults)
+    return [stored_form(fault, f"{where}: fault {index}", own) for index, fault in enumerate(written)]
 
 
 def written_faults(data: Any) -> Any:

@@ -1,6 +1,7 @@
 """Refuses faults that are impossible in a spec's cluster."""
 
 from dataclasses import replace
+from functools import partial
 
 from fencepost.harness.simulation.spec.procedures.validation import all_settings
 from fencepost.harness.simulation.spec.spec import (
@@ -9,13 +10,14 @@ from fencepost.harness.simulation.spec.spec import (
     config_of,
 )
 from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, PARTITIONS, TOPICS
-from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.fields import FaultError, WrongFaultError
 from fencepost.nemesis.schedule.lint import check_hand_written
+from fencepost.nemesis.schedule.occurrences import occurrences
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 
@@ -30,9 +32,8 @@ def _created_topics(spec: RunSpec) -> dict[str, int]:
     return {creation.key: max(creation.partition_count, PARTITIONS) for creation in creations}
 
 
-def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
-    """Raise InputError if the schedule is impossible in the spec's cluster."""
-    faults = spec.schedule
+def topology_of(spec: RunSpec, config: EffectiveConfig, where: str) -> Topology:
+    """Return the nodes of the spec's cluster, with those that a procedure adds. Raises InputError."""
     shape = spec.shape
     topology = Topology(
         spec.mode,
@@ -52,6 +53,18 @@ def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand
             zookeepers=tuple(sorted({node for node, settings in nodes if settings.is_zookeeper})),
             steps=len(spec.procedure.steps),
         )
+    return topology
+
+
+def plain_schedule(spec: RunSpec) -> list[Fault]:
+    """Return the spec's faults with the seed's times from their ranges, and their repetitions. Raises InputError."""
+    return occurrences(spec.schedule, partial(Stream, spec.seed), None if spec.procedure else spec.duration_us)
+
+
+def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
+    """Raise InputError if the schedule is impossible in the spec's cluster."""
+    faults, topology = spec.schedule, topology_of(spec, config, where)
+    plain_schedule(spec)  # only to raise InputError
     try:
         check_schedule(faults, topology, where)
         if hand_written:
@@ -66,4 +79,4 @@ def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand
                 partitions[REMOTE_METADATA_TOPIC] = config.kafka.remote_metadata_partitions
             check_hand_written(faults, topology, partitions, spec.duration_us, where)
     except FaultError as error:
-        raise InputError(str(error)) from None
+        raise WrongFaultError.of(error) from None

@@ -49,6 +49,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.steps import Procedure
 from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
+from fencepost.nemesis.core.targets import members, wanted_count
 from fencepost.nemesis.generators.registry import SINGLE_SEED
 from fencepost.nemesis.generators.selection import ALL, use_of
 from fencepost.nemesis.kinds.store import STORE_KINDS
@@ -382,10 +383,12 @@ def _loses_majority(spec: RunSpec) -> bool:
     """
     if spec.workload is not None or spec.procedure is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
         return False
-    targets = [fault.target for fault in spec.schedule if has_trait(fault.kind, Trait.WIPES_DISK) and fault.asked]
+    wiping = [fault for fault in spec.schedule if has_trait(fault.kind, Trait.WIPES_DISK) and fault.asked]
+    targets = [member for fault in wiping for member in members(fault.target)]
     # A target names a node by its id, or by a role such as the active controller.
     by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
-    wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
+    by_role = [target for target in targets if target.get("role", "").endswith(("controller", "server"))]
+    wiped = len(by_id) + sum(wanted_count(target, spec.shape.controllers) for target in by_role)
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 

@@ -17,6 +17,7 @@ from functools import partial
 
 from fencepost.harness.simulation.spec.features import Feature, features_of, stressed_by
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, expires_offsets, given_producer_properties
+from fencepost.harness.simulation.spec.schedule_checks import plain_schedule
 from fencepost.harness.simulation.spec.spec import (
     SHARE,
     TRANSACTIONS,
@@ -65,6 +66,7 @@ from fencepost.nemesis.generators.selection import (
     generate_schedule,
     named_kinds,
     plan_of,
+    without_excluded,
 )
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.sequences.outages import faults_after, with_outage
@@ -122,7 +124,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         added += generate_plugin_faults(spec, timing)
         first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
         numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
-        faults = schedule_data([*generated, *numbered])
+        faults = schedule_data(without_excluded([*generated, *numbered], kinds))
     if spec.workload is None and spec.procedure is not None:
         short = one_period_of(spec)
         period = phases(spec.mode, short.duration_us, config, spec.shape)
@@ -132,7 +134,8 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     else:
         spec = with_canary(spec, config, times)
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
-    return replace(spec, faults=faults, draws_cluster=False, workload_kind="")
+    spec = replace(spec, faults=faults, draws_cluster=False, workload_kind="")
+    return spec if all(fault.is_plain for fault in spec.schedule) else spec.with_schedule(plain_schedule(spec))
 
 
 def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:

@@ -7,14 +7,14 @@ from fencepost.model.procedures.operator import ROLLING
 from fencepost.model.procedures.steps import REMOVALS, Group, Step
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
-from fencepost.nemesis.generators.selection import ALL, kinds_among
+from fencepost.nemesis.generators.selection import kinds_among
 
 _KINDS = ("kill", "power-loss", "pause", "isolate", "shutdown")
 
 
 def kinds_around_steps(selection: str) -> tuple[str, ...]:
     """Return the kinds that --faults selects. Raises InputError for one that is not generated here."""
-    kinds = _KINDS if selection == ALL else kinds_among(selection, _KINDS)
+    kinds = kinds_among(selection, _KINDS)
     if not set(kinds) <= set(_KINDS):
         raise InputError(f"--faults: around steps there are {', '.join(_KINDS)}; write others into the schedule")
     return kinds

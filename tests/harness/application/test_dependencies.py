@@ -24,6 +24,8 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
 from fencepost.histories.vocabulary import DependencyAnswer
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 
 SMALL = {"brokers": 1, "controllers": 1}
 
@@ -243,3 +245,21 @@ def test_calls_that_look_alike_each_lose_an_answer() -> None:
         places.begin_work(has_committed=True)
         left.append(places.not_hit())
     assert (sorted(lost), left[0], left[-1]) == (["log", "post", "put"], ["1", "3"], [])
+
+
+@pytest.mark.parametrize("name", [name for name, kind in KINDS.items() if kind.plane in CLIENT_PLANES])
+def test_the_example_of_a_kind_for_applications_begins(cluster: LiveCluster, name: str) -> None:
+    cluster.inject(KINDS[name].example)
+    with cluster.server.locked() as execution:
+        assert execution.injector.fired == [0]
+
+
+def test_the_example_of_retention_needs_a_consumer(cluster: LiveCluster) -> None:
+    with pytest.raises(InputError, match="no application has two records left"):
+        cluster.inject(KINDS["retention"].example)
+
+
+def test_a_live_cluster_repeats_a_line(cluster: LiveCluster) -> None:
+    cluster.inject("slow-calls db by 1ms..9ms every 5s 3 times")
+    with cluster.server.locked() as execution:
+        assert [fault.is_plain for fault in execution.spec.schedule] == [True] * 3

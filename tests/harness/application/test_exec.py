@@ -16,7 +16,7 @@ from plugged_pytest import run_pytest
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.results import load
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.fault_lines import typed_fault
+from fencepost.nemesis.schedule.lines import typed_fault
 
 confluent_kafka = pytest.importorskip("confluent_kafka")
 

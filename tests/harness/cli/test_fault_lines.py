@@ -12,10 +12,10 @@ from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.fault_families import INVARIANT_FAULTS, family_of
-from fencepost.nemesis.core.fault_lines import fault_line, typed_fault
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import selected_kinds
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.lines import fault_line, typed_fault
 from fencepost.nemesis.schedule.reading import parse_fault
 
 
@@ -31,7 +31,7 @@ def test_a_line_pauses_the_active_controller_and_the_result_says_what_followed(f
     assert "(the active controller) at 2 s for 2 s; node " in out
     assert " was the new controller after " in out
     assert "a tenth of Kafka's" in out
-    assert "--profile kafka-defaults" in out
+    assert "--profile kafka-timeouts" in out
 
 
 def test_an_ambiguous_target_keeps_its_meaning_and_gets_a_hint(fencepost: Command) -> None:

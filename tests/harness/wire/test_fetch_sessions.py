@@ -17,8 +17,8 @@ from fencepost.harness.wire.generated_faults import protocol_faults
 from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.lines import typed_fault
 
 ORDERS = ("orders", None)
 EVICT = "evict-fetch-sessions"

@@ -24,8 +24,8 @@ from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.lines import typed_fault
 
 PASSWORD = USERS["alice"]
 TOPIC, TRANSACTIONAL_ID = 2, 5

@@ -26,10 +26,10 @@ from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.fault_lines import typed_fault
 from fencepost.nemesis.core.faults import Fault, as_requested, at_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import selected_kinds
+from fencepost.nemesis.schedule.lines import typed_fault
 
 FETCH = {"topics": [{"topic": "orders", "partitions": [{"partition_max_bytes": 1 << 20}]}], "max_wait": 0}
 

@@ -20,7 +20,7 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.recorder import digest
-from fencepost.nemesis.core.fault_lines import typed_fault
+from fencepost.nemesis.schedule.lines import typed_fault
 
 #: (key, value, headers, timestamp)
 Sent = tuple[bytes, bytes | None, list[tuple[str, bytes]], int]

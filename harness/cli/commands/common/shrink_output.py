@@ -20,8 +20,8 @@ from fencepost.histories.text.durations import clock, duration, rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.histories.transaction_steps import Pause, Send, TransactionStep, step_to_data
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.fault_lines import fault_line
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.lines import fault_line
 
 #: How many operations are listed.
 MAX_OPERATIONS = 15

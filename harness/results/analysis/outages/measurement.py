@@ -19,6 +19,8 @@ successor, and says nothing about that successor. Outages shorter than `SHORTEST
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
 
 from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
 from fencepost.checkers.state.rollbacks import ROLLBACK_EVENTS
@@ -64,9 +66,41 @@ class Outage:
         return self.until_us - self.from_us
 
 
+class ChangeKind(Enum):
+    NEW_CONTROLLER = auto()
+    #: A partition has a new leader, and the former one has left the ISR although it is still a replica.
+    FAILOVER = auto()
+    #: Any other new leader: after a preferred election or a reassignment.
+    HANDOVER = auto()
+    LEFT_ISR = auto()
+
+
+class RoleChange(NamedTuple):
+    """A node has got a role, or has left an ISR. event: its index. key: the partition, if any."""
+
+    kind: ChangeKind
+    event: int
+    time_us: int
+    node: int
+    key: str | None = None
+
+
+class Availability(NamedTuple):
+    """The outages of a run, ordered by end time, and the changes of roles in the whole cluster, in their order."""
+
+    outages: list[Outage]
+    changes: list[RoleChange]
+
+
+def availability(timeline: Timeline, end_us: int, shortest_us: int = SHORTEST_US) -> Availability:
+    """Analyse a run that ends at `end_us`. Both the `downtime` line and the `fault` lines come from this."""
+    observer = _Observer(timeline)
+    return Availability(observer.measure(end_us, shortest_us), observer.changes)
+
+
 def outages(header: Header, events: Sequence[Event], shortest_us: int = SHORTEST_US) -> list[Outage]:
     """Return every outage of a history that has at least this length, ordered by end time."""
-    return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0, shortest_us)
+    return availability(Timeline.of(header, events), events[-1].time_us if events else 0, shortest_us).outages
 
 
 @dataclass(slots=True)
@@ -127,6 +161,7 @@ class _Observer:
         self._served: set[tuple[str, str | None]] = set()
         self._open: dict[tuple[str, str | None], Outage] = {}
         self._found: list[Outage] = []
+        self.changes: list[RoleChange] = []
         self._asked_to_delete: set[str | None] = set()
         self._index = self._now_us = 0
 
@@ -198,6 +233,7 @@ class _Observer:
         before, self._controller = self._controller, self._timeline.controller.at(event.index)
         if isinstance(event, ev.ControllerClaimed) and event.node == self._controller.node:
             self._quorum_passed_us = event.time_us
+            self._note(ChangeKind.NEW_CONTROLLER, event.node)
         if self._controller._replace(waiting=before.waiting) != before or isinstance(event, ev.RaftVoters):
             self._update_controller(event.node if isinstance(event, ev.ControllerRenounced) else None)
 
@@ -208,7 +244,9 @@ class _Observer:
         if (partition := self._partitions.get(name)) is None:
             return
         before = partition.replicas.get(event.node, Replica())
+        former = partition.latest
         partition.take(self._timeline.replicas(name).at(event.index))
+        self._compare_leaders(name, former, partition.latest)
         if isinstance(event, ev.ReplicaStopped) and event.deleted and self._ends_partition(event, before):
             self._forget(name)
         elif isinstance(event, ev.FollowerStart) and before.leads:
@@ -218,6 +256,20 @@ class _Observer:
             self._update_partition(name, event.node)
         else:
             self._update_partition(name)
+
+    def _compare_leaders(self, name: str, former: Replica, latest: Replica) -> None:
+        if former is latest or former.start is None or latest.start is None:
+            return
+        assigned, _ = _assignment(latest)
+        dropped = [node for node in former.isr if node in assigned and node not in latest.isr]
+        if latest.start.node != former.start.node:
+            kind = ChangeKind.FAILOVER if former.start.node in dropped else ChangeKind.HANDOVER
+            self._note(kind, latest.start.node, name)
+        for node in dropped:
+            self._note(ChangeKind.LEFT_ISR, node, name)
+
+    def _note(self, kind: ChangeKind, node: int, key: str | None = None) -> None:
+        self.changes.append(RoleChange(kind, self._index, self._now_us, node, key))
 
     def _ends_partition(self, event: ev.ReplicaStopped, deleted: Replica) -> bool:
         """Whether the last leader is deleted. A broker that catches up with a deletion leads, follows, and deletes."""

@@ -10,7 +10,7 @@ from fencepost.model.procedures.operator import Nemesis
 from fencepost.model.procedures.steps import Step
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.core.targets import TargetBindings, check_target, resolve_all
+from fencepost.nemesis.core.targets import TargetBindings, check_target, is_set, resolve_all
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import AdministrationKind
 from fencepost.nemesis.kinds.kind import Injection
@@ -29,7 +29,8 @@ def target_of(text: str, where: str) -> Mapping[str, Any]:
     if problem := check_target(target):
         raise InputError(f"{where}: {problem}")
     if (
-        target["role"] in ("client", "here", "peer", "previous", "struck", "plugin")
+        is_set(target)
+        or target["role"] in ("client", "server", "here", "peer", "previous", "struck", "plugin")
         or "but" in target
         or target.get("type") == "client"
     ):
