@@ -62,7 +62,7 @@ def faults(options: FaultListOptions) -> int:
 def _write_kinds(formatter: click.HelpFormatter, rows: list[dict[str, Any]]) -> None:
     """Write each kind's effect, and below it the example, which is not wrapped, so that it can be copied."""
     for row in rows:
-        text = _words(row | {"meaning": f"{row['name']}: {row['effect']} Stands for {row['meaning']}"})
+        text = _words(row | {"meaning": f"{row['name']} - {row['effect']} Stands for: {row['meaning']}"})
         formatter.write(click.wrap_text(f"{text}.", formatter.width, "  ", "    ") + "\n")
         options = row["example_options"] and f" with {row['example_options']}"
         is_long = len(row["example"] + options) + 8 > formatter.width

@@ -74,6 +74,7 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
         role = ROLES[-1] if further else role
         hit = _hit_words(timeline, fault, nodes, role) + _amount_words(fault) + f" at {rounded_duration(fault.time_us)}"
         hit += f" for {rounded_duration(end_us - fault.time_us)}" if is_lasting else ""
+        hit += ", permanently" if fault.remains else ""
         answer = ", ".join(dict.fromkeys(filter(None, (answers.words(part) for part, _ in parts[position]))))
         followed = _followed(found, fault, end_us)
         effects.append(FaultEffect(position, fault.f, fault.time_us, nodes, role, hit, followed, answer or None))
@@ -146,7 +147,7 @@ def _node_words(header: Header, fault: ev.Injected, node: int, role: str) -> str
 
 def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]:
     """Describe the changes of roles, and the services that were down without such a change."""
-    outages = [one for one in found.outages if fault.time_us <= one.from_us <= end_us]
+    outages = [one for one in found.outages if fault.time_us <= one.from_us < end_us]
     # A failover may be complete only after a short fault has ended.
     end_us = max([end_us, *(one.until_us for one in outages if one.ended and one.fault == fault.f)])
     controllers, failovers, handovers, shrinks = (
@@ -159,11 +160,11 @@ def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]
         what = who if len(controllers) == 1 else f"a controller was elected {len(controllers)} times"
         words.append(f"{what} after {_delays(controllers, fault)}")
     elif any(one.what == measurement.CONTROLLER for one in outages):
-        words.append("there was no active controller for a time")
+        words.append("there was no active controller")
     if moved := {one.key for one in failovers}:
         words.append(f"{count(len(moved), 'partition')} had a new leader after {_delays(failovers, fault)}")
     if leaderless := {one.key for one in outages if one.what == measurement.LEADER} - moved:
-        words.append(f"{count(len(leaderless), 'partition')} had no leader for a time")
+        words.append(f"{count(len(leaderless), 'partition')} had no leader")
     if brokers := sorted({one.node for one in shrinks}):
         who = f"broker{'s' * (len(brokers) > 1)} {', '.join(map(str, brokers))}"
         words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")

@@ -132,7 +132,7 @@ def test_a_line_that_does_not_fit_the_cluster_is_shown_one_that_does(fencepost: 
 
 def test_faults_lists_effects_and_examples(fencepost: Command) -> None:
     out = fencepost("faults")[1]
-    assert "io-error: Writes fail with EIO." in out
+    assert "io-error - Writes fail with EIO." in out
     assert all(f'"{kind.example}"' in out for kind in KINDS.values())
 
 
