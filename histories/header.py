@@ -128,6 +128,8 @@ class Header(_TypedObject):
     voters: Sequence[int] = ()
     zookeepers: Sequence[int] = ()
     racks: Mapping[str, Sequence[int]] = _NOTHING
+    #: The replicas that the spec has pinned for the partitions of some topics.
+    assignments: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
     #: The configuration, in Kafka's names and units.
     properties: Mapping[str, str] = _NOTHING
     topic_config: Mapping[str, str] = _NOTHING
@@ -172,6 +174,8 @@ class Header(_TypedObject):
     final_reads: Sequence[str] | None = None
     #: By group, the partitions whose committed offsets they will read then. None stands for all.
     final_offsets: Mapping[str, Sequence[str]] | None = None
+    #: Whether a final read is repeated if a write was acknowledged after it began. Not so in earlier releases.
+    repeats_final_reads: bool = False
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()
@@ -251,6 +255,11 @@ class Header(_TypedObject):
         It then also lacks the fields that came with them.
         """
         return self.claims is None and "fired_faults" not in self
+
+    @property
+    def is_witnessed(self) -> bool:
+        """Whether the simulator has recorded the servers' requests, responses and disks. Earlier releases have not."""
+        return self.target is None and "controller-request" in (self.observations or ())
 
     def offers(self, *observations: str) -> bool:
         """Whether all of these observations can occur."""

@@ -101,6 +101,16 @@ class Recorder:
         else:
             self.events.append(event)
 
+    def last_action(self, node: int, time_us: int) -> str:
+        """Return the name of the last event if the node has observed it in this instant, or else "".
+
+        The transport's own events are passed over, so that a stored schedule keeps its meaning.
+        """
+        for event in reversed(self.events):
+            if event.f not in ("controller-request", "controller-response"):
+                return event.f if (event.time_us, event.node, event.type) == (time_us, node, OBSERVE) else ""
+        return ""
+
     def _add(self, event: Event) -> None:
         self.events.append(event)
         for subscriber in self._subscribers:

@@ -179,7 +179,9 @@ NO_FINAL_READ = Reason(
     "no-final-read", "nobody read it at the end", "The workload has no final read of that partition or group."
 )
 AFTER_FINAL_READ = Reason(
-    "after-final-read", "it came after the final read", "The write was acknowledged after the final read had begun."
+    "after-final-read",
+    "it came after the final read",
+    "In a history of an earlier release, the write was acknowledged after the final read had begun.",
 )
 WAIVED_BY_PLUGIN = Reason(
     WAIVED,

@@ -179,7 +179,7 @@ class Ledger(ReplicaState):
             high_watermark=event.high_watermark,
         )
         leader.known_epoch = event.partition_epoch
-        partition.min_isr = self.required_isr_size(partition, leader)
+        partition.note_minimum(self.required_isr_size(partition, leader), event)
         self._exempt_members(partition, leader)
         resumed = any(start.epoch == leader.epoch for start in partition.starts)
         missing_in_epoch = _missing_in_epoch(partition, log, leader.epoch) if resumed else frozenset()
@@ -207,7 +207,7 @@ class Ledger(ReplicaState):
         leader.high_watermark = high_watermark
         if (min_isr := event.min_isr) is not None:
             leader.min_isr = min_isr
-        partition.min_isr = self.required_isr_size(partition, leader)
+        partition.note_minimum(self.required_isr_size(partition, leader), event)
         isr = leader.isr if (reported := event.isr) is None else tuple(reported)
         maximal = event.maximal_isr
         if isr != leader.isr and sorted(isr) != sorted(leader.isr):

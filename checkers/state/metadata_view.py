@@ -189,6 +189,8 @@ class MetadataView(EventRouter):
 
     next_offset: the offset after the last applied record.
     elections: (partition, leader epoch) -> the election.
+    states: partition -> (index of the event, its metadata) for each committed change.
+    eligible_since: the index of the event that last enabled eligible leader replicas, or -1.
     removed: topic id -> its removal.
     created: topic id -> the index of the event that created it.
     registered: index of a `metadata-applied` -> the brokers that registered in its batch.
@@ -196,6 +198,7 @@ class MetadataView(EventRouter):
     forgotten: the ids of the older topics that are named in such records, or in those that the quorum has forgotten.
     created_us: partition -> when it was created.
     unregistered: broker -> the event that unregistered it, until it registers again.
+    unregistrations: broker -> the indexes of all such events.
     is_migrated: a KRaft quorum has taken over the metadata from ZooKeeper.
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
@@ -209,6 +212,8 @@ class MetadataView(EventRouter):
         self.brokers: dict[int, Registration] = {}
         self.partitions: dict[str, PartitionMetadata] = {}
         self.elections: dict[tuple[str, int], Election] = {}
+        self.states: dict[str, list[tuple[int, PartitionMetadata]]] = {}
+        self.eligible_since = -1
         self.removed: dict[str, Removal] = {}
         self.created: dict[str, int] = {}
         self.registered: dict[int, list[int]] = {}
@@ -216,6 +221,7 @@ class MetadataView(EventRouter):
         self.forgotten: set[str | None] = set()
         self.created_us: dict[str, int] = {}
         self.unregistered: dict[int, Event] = {}
+        self.unregistrations: dict[int, list[int]] = {}
         self.is_migrated = False
         self._has_zookeeper = bool(header.zookeepers)
         self.on_zookeeper: dict[int, bool] = {}
@@ -357,6 +363,10 @@ class MetadataView(EventRouter):
             case "ConfigRecord":
                 self._configs[fields["resource_type"], fields["resource_name"], fields["name"]] = fields["value"]
             case "FeatureLevelRecord" if fields["name"] == "eligible.leader.replicas.version":
+                if fields["level"] and (
+                    self.eligible_since < 0 or not self.is_on("", "eligible.leader.replicas.enable")
+                ):
+                    self.eligible_since = event.index
                 self._properties = {**self._properties, "eligible.leader.replicas.enable": str(fields["level"] > 0)}
                 return False
             case "ZkMigrationStateRecord":
@@ -396,6 +406,7 @@ class MetadataView(EventRouter):
         if before is not None and len(before.replicas) != len(after.replicas):
             self._replica_counts.setdefault(partition, []).append((before.partition_epoch, len(before.replicas)))
         self._set(partition, after)
+        self.states.setdefault(partition, []).append((event.index, after))
         changes.note(PartitionChange(partition, offset, before, after))
 
     def _change_broker(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> None:
@@ -404,6 +415,7 @@ class MetadataView(EventRouter):
         if kind == "UnregisterBrokerRecord":
             self.brokers.pop(broker, None)
             self.unregistered[broker] = event
+            self.unregistrations.setdefault(broker, []).append(event.index)
             changes.note(BrokerChange(broker, offset, before, None))
             return
         if kind == "RegisterBrokerRecord":

@@ -200,6 +200,18 @@ class PartitionLedger:
     copies: dict[str, RemoteCopy] = field(default_factory=dict)
     #: The effective min.insync.replicas of the leader that reported last.
     min_isr: int = 1
+    #: Each earlier value of `min_isr` -> the index of the last event that replaced it.
+    former_minimums: dict[int, int] = field(default_factory=dict)
+
+    def note_minimum(self, min_isr: int, event: Event) -> None:
+        """Take the effective min.insync.replicas of a leader that reports."""
+        if min_isr != self.min_isr:
+            self.former_minimums[self.min_isr], self.min_isr = event.index, min_isr
+
+    def lowest_minimum(self, entry: LogEntry) -> int:
+        """Return the lowest effective min.insync.replicas since an entry was committed."""
+        since = self.committed_by(entry)
+        return min([self.min_isr, *(value for value, until in self.former_minimums.items() if since and until > since)])
 
     @property
     def topic(self) -> str:

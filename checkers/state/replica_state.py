@@ -18,6 +18,7 @@ from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
+from fencepost.checkers.state.choices import Choices
 from fencepost.checkers.state.loss_causes import LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger, RemoteCopy
@@ -49,7 +50,8 @@ class ReplicaState(EventRouter):
         self._voters_can_change = voters_can_change
         self.view = view
         self.requests = requests or AdminRequests(header, view)
-        self.causes = LossCauses(self.view, self.requests, voters)
+        self.choices = Choices(header)
+        self.causes = LossCauses(self.view, self.requests, self.choices, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
         self._by_key: dict[tuple[str, str], PartitionLedger] = {}
@@ -230,6 +232,14 @@ class ReplicaState(EventRouter):
         if key not in self._batches:
             self._batches[key] = [last := last.child(epoch, record) for record in event.records]
         return self._batches[key]
+
+    @handles()
+    def _note_fault(self, fault: ev.Injected) -> None:
+        self.causes.note_fault(fault)
+
+    @handles()
+    def _note_process(self, event: ev.BrokerState | ev.NodeStopped) -> None:
+        self.causes.note_process(event)
 
     @handles()
     def _log_compacted(self, event: ev.LogCompacted) -> None:

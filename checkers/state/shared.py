@@ -57,6 +57,7 @@ class SharedState:
     transaction_logs: the transactions' records, markers and states in the logs.
     exchanges: the requests to coordinators, and their responses.
     requests: the deletions and unclean elections that administrators asked for.
+    choices: the values of settings that were configured or requested.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
     """
@@ -75,6 +76,7 @@ class SharedState:
         self.settings = BrokerSettings(header, self.metadata)
         self.requests = AdminRequests(header, self.metadata, self.may_keep_mark)
         self.ledger = Ledger(header, self.metadata, self.settings, policy, self.voters.can_change, self.requests)
+        self.choices = self.ledger.choices
         self.faults = FaultWindows(self.voters, header.servers if header.steps else ())
         self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)
         self.transactions = Transactions(header)
@@ -243,6 +245,7 @@ _PARTS = (
     "settings",
     "voters",
     "requests",
+    "choices",
     "ledger",
     "syncs",
     "faults",
@@ -255,6 +258,7 @@ _BUILT_ON = {
     "branches": ("metadata", "settings", "requests", "ledger", "transaction_logs"),
     "metadata": ("settings", "requests", "ledger", "transaction_logs"),
     "settings": ("ledger", "transaction_logs"),
+    "choices": ("ledger", "transaction_logs"),
     "syncs": ("ledger", "transaction_logs"),
     "requests": ("ledger", "transaction_logs"),
     "ledger": ("transaction_logs",),

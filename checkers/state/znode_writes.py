@@ -11,6 +11,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
 DELETIONS_ZNODE = "/admin/delete_topics"
+_TOPICS_ZNODE = "/brokers/topics"
 _WRITES = ("Create", "SetData", "Delete", "Multi")
 
 
@@ -83,3 +84,16 @@ def _removal_by_controller(events: EventIndex, topic_id: str) -> ev.MetadataWrit
         if any(kind == "RemoveTopicRecord" and fields["topic_id"] == topic_id for kind, fields in write.records):
             return write
     return None
+
+
+def has_failed_on_topic(events: EventIndex, operation: str, topic: str, period: range) -> bool:
+    """Whether an `Exists` has found a topic's znode absent, or a `Create` has found it present, among these events."""
+    answers = takewhile(lambda answer: answer.index < period.stop, events.later(period.start, ev.ZkAnswered))
+    return any(one.error and (one.operation, one.path) == (operation, f"{_TOPICS_ZNODE}/{topic}") for one in answers)
+
+
+def has_unanswered_topic_write(events: EventIndex, topic: str, period: range) -> bool:
+    """Whether a write to a topic's znode was committed among these events, and its sender has missed the response."""
+    commits = takewhile(lambda commit: commit.index < period.stop, events.later(period.start, ev.ZkCommitted))
+    zxids = (commit.zxid for commit in commits if f"{_TOPICS_ZNODE}/{topic}" in commit.znodes)
+    return any(not is_answered(events, zxid * RECORDS_PER_TRANSACTION) for zxid in zxids)

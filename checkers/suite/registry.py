@@ -45,6 +45,7 @@ from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
 from fencepost.checkers.kafka.metadata.controller_fencing import ControllerFencing
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
+from fencepost.checkers.kafka.metadata.resignation import Resignations
 from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.metadata.superseded_roles import SupersededRoles
@@ -76,6 +77,7 @@ from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, Pr
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
+from fencepost.checkers.kafka.registers.records import RequestedRecords
 from fencepost.checkers.kafka.registers.writes import MetadataEntries
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
@@ -159,6 +161,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientOffsets,
     OffsetOwners,
     MetadataEntries,
+    RequestedRecords,
+    Resignations,
     OffsetDeletions,
     CommitRequests,
     LatestOffsets,

@@ -130,6 +130,12 @@ _OF_SERVERS = (
     ),
     Trace(ev.ProcedureEnded, (ev.ClusterHealth,)),
 )
+#: What the transport records, if the header promises it.
+_OF_WITNESSES = (
+    Trace(ev.AlterPartition, (ev.ControllerRequest,)),
+    Trace(ev.ForwardAnswered, (ev.ControllerRequest, ev.ControllerResponse)),
+    Trace(ev.LeaderStart, (ev.ControllerRequest, ev.ControllerResponse), modes=(KRAFT,)),
+)
 #: What servers record when they serve a client, and what the client records when it is served.
 _OF_CLIENTS = (
     # A leader that recognises the retry of an idempotent batch acknowledges it without an event.
@@ -181,7 +187,11 @@ def missing_traces(header: Header, events: ByKind) -> Iterator[str]:
 
 def _traces_of(header: Header) -> list[Trace]:
     if header.target is None:
-        return [*_OF_SERVERS, *(_OF_CLIENTS if header.application is None else _OF_PROGRAMS)]
+        return [
+            *_OF_SERVERS,
+            *(_OF_WITNESSES if header.is_witnessed else ()),
+            *(_OF_CLIENTS if header.application is None else _OF_PROGRAMS),
+        ]
     # Only the full workload ends with final offsets, and lasts long enough for the observer's polls.
     traces = [_OF_RESTARTS, Trace(ev.FinalOffsets, (ev.LeaderSeen,))]
     if header.voters:

@@ -1,9 +1,17 @@
 """The observations of the metadata quorum, and of the controllers of both modes."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
-from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Measured, Observation, Section
+from fencepost.histories.vocabulary.declaration import (
+    EMPTY,
+    SOME,
+    Epoch,
+    KeyedObservation,
+    Measured,
+    Observation,
+    Section,
+)
 
 #: The fields of a metadata record, by Kafka's names. They depend on the record's type.
 RecordFields = dict[str, Any]
@@ -60,12 +68,14 @@ class RaftTruncate(RaftEvent, f="raft-truncate"):
 class RaftHighWatermark(RaftEvent, f="raft-high-watermark"):
     """A voter's high watermark moved.
 
-    `synced_end_offset` is the end of the voter's durable log.
+    `synced_end_offset` is the end of the voter's durable log. A leader's `synced` has [voter, that offset] for each
+    voter, read from the simulated disks.
     """
 
     high_watermark: int
     state: RaftRole
     synced_end_offset: int | None = None
+    synced: Sequence[tuple[int, int]] = SOME
 
 
 class RaftFetch(RaftEvent, f="raft-fetch"):
@@ -217,6 +227,52 @@ class AlterPartition(KeyedObservation, f="alter-partition", section=Section.CONT
     current_leader_epoch: Epoch
     current_partition_epoch: Epoch
     current_broker_epoch: Epoch
+
+
+class ControllerRequest(Observation, f="controller-request", section=Section.CONTROLLER, key="resource"):
+    """The transport gave a request that can change metadata to the server that executes it.
+
+    Each attempt is an event. `api` is an administrator's operation, `alter-partition`, `register-broker`,
+    `register-controller`, `heartbeat`, `controlled-shutdown` or `allocate-producer-ids`. A heartbeat is left out if
+    the server has had an equal one, and has not refused it.
+    The other fields are those of the request that rules need.
+    """
+
+    request: int
+    api: str
+    from_: int
+    topic_id: str = ""
+    partition: int = -1
+    isr: Sequence[int] = ()
+    partition_epoch: int = -1
+    broker_epoch: int = -1
+    incarnation_id: str = ""
+    is_migrating_zk_broker: bool = False
+    supported: Mapping[str, int] = EMPTY
+    want_fence: bool = False
+    want_shut_down: bool = False
+    offline_replicas: Sequence[tuple[str, int]] = ()
+    level: int = -1
+    election_type: str = ""
+
+
+class ControllerResponse(Observation, f="controller-response", section=Section.CONTROLLER, key="resource"):
+    """The response to a controller-request left the server.
+
+    It has the same number in `request`. Of the responses to equal heartbeats, only those that
+    differ from the one before are recorded.
+    """
+
+    request: int
+    leader_id: int = -1
+    leader_epoch: int = -1
+    isr: Sequence[int] = ()
+    partition_epoch: int = -1
+    broker_epoch: int = -1
+    is_fenced: bool = True
+    remaining: Sequence[tuple[str, int]] = ()
+    producer_id_start: int = -1
+    producer_id_length: int = 0
 
 
 class BrokerRegistration(Observation, f="broker-registration", section=Section.CONTROLLER):

@@ -215,7 +215,8 @@ class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="g
     """A broker answered a group-request.
 
     The error DISCARDED means that a later request replaced this one. `subscriptions` has the topics of each member,
-    which only the group's leader is sent. `partial` is true if some offsets of a commit were refused.
+    which only the group's leader is sent. `partial` is true if some offsets of a commit were refused, and
+    `refused` has their topics, or in a transaction their partitions.
     """
 
     member: str | None = None
@@ -224,6 +225,7 @@ class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="g
     subscriptions: Mapping[str, Sequence[str]] = EMPTY
     assignment: Sequence[str] | None = None
     partial: bool = False
+    refused: Sequence[str] | None = None
 
 
 class ConsumerEvent(KeyedObservation, section=Section.GROUPS, key="group"):

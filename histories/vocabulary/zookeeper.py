@@ -72,11 +72,13 @@ class ZkCommitted(ZkEvent, f="zk-committed"):
     """A transaction was committed.
 
     Only the first server that knows it reports it. `znodes` has a checksum of the data and version of each znode that
-    the transaction writes, and 0 for one that it deletes.
+    the transaction writes, and 0 for one that it deletes. `announces` has the znode of settings or ACLs for which it
+    creates a change notification.
     """
 
     zxid: int
     znodes: Mapping[str, int]
+    announces: Sequence[str] = ()
 
 
 class ZkSession(ZkEvent, f="zk-session"):

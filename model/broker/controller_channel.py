@@ -18,7 +18,7 @@ from typing import Any, Protocol
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.controller import EnvelopeRequest
+from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
 
 
 class RequestChannel(Protocol):
@@ -130,7 +130,12 @@ class NoRetryChannel:
 def _observe_forward(node: Node, f: str, request: Any, controller_id: int) -> None:
     """Record how an attempt has ended, if the request is an administrator's."""
     if isinstance(request, EnvelopeRequest):
-        arguments = request.request.arguments
-        resource = arguments.get("name") or arguments.get("resource_name") or arguments.get("topic")
         value = {"operation": request.request.operation, "controller": controller_id}
-        node.observe(f, str(resource) if resource else None, value)
+        node.observe(f, resource_of(request.request), value)
+
+
+def resource_of(request: AdminRequest) -> str | None:
+    """Return the name of the topic or other resource that a request is about, for the history."""
+    arguments = request.arguments
+    resource = arguments.get("name") or arguments.get("resource_name") or arguments.get("topic")
+    return str(resource) if resource else None

@@ -99,7 +99,8 @@ class CoordinatorLog:
             callback(error or errors.KAFKA_STORAGE_ERROR, -1, *context)
             return -1
         hosted.append_as_leader(batch)
-        hosted.wait_for_commit(batch, batch.end_offset, timeout_us, callback, batch.base_offset, *context)
+        answer = hosted.witness.acknowledging(batch, callback)
+        hosted.wait_for_commit(batch, batch.end_offset, timeout_us, answer, batch.base_offset, *context)
         return batch.base_offset
 
     def verify(

@@ -43,7 +43,6 @@ class Partition(PartitionLog):
             }
             for follower in self.followers.values():
                 follower.request = None
-            self.observe_isr("metadata")
         self.maybe_advance_high_watermark()
 
     def tracked_followers(self) -> tuple[int, ...]:
@@ -69,16 +68,6 @@ class Partition(PartitionLog):
             replica: self.follower_at_epoch_start(replica, now_us if replica in self.isr else NEVER_US, was_leader)
             for replica in self.tracked_followers()
         }
-        value = {
-            "topic_id": self.topic_id,
-            "isr": list(self.isr),
-            "replicas": list(self.replicas),
-            "epoch_start_offset": self.epoch_start_offset,
-            "high_watermark": self.high_watermark,
-            "end_offset": self.log.end_offset,
-            "min_isr": self.effective_min_isr(),
-        }
-        self._observe("leader-start", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
         self.observe_derived_state(with_producers=True)
         self._node.at_point("broker.became-leader")
 
@@ -99,13 +88,6 @@ class Partition(PartitionLog):
         if truncation_offset is not None:
             self.truncate_to(truncation_offset)
         self.fail_waiting(errors.NOT_LEADER_OR_FOLLOWER)
-        value = {
-            "topic_id": self.topic_id,
-            "leader": self.leader_id,
-            "end_offset": self.log.end_offset,
-            "high_watermark": self.high_watermark,
-        }
-        self._observe("follower-start", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
         self._node.at_point("broker.became-follower")
         return True
 

@@ -9,16 +9,17 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.broker.log_settings import LogSettings
+from fencepost.model.broker.replica_witness import FOLLOWER as FOLLOWER
+from fencepost.model.broker.replica_witness import LEADER as LEADER
+from fencepost.model.broker.replica_witness import ReplicaWitness
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.boundary import witnessed
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.protocol.data import FetchRequest
-from fencepost.model.protocol.records import Record, RecordBatch
-
-LEADER = "leader"
-FOLLOWER = "follower"
+from fencepost.model.protocol.records import RecordBatch
 
 #: The time of an event that has not happened. Kafka uses 0 (1970), but the simulated wall clock starts at 0.
 NEVER_US = -(1 << 62)
@@ -88,8 +89,23 @@ class VerificationGuard:
         self.created_us = created_us
 
 
+def _move_high_watermark(partition: "PartitionCore", offset: int) -> None:
+    if offset != partition.high_watermark:
+        partition.witness.record_high_watermark(offset)
+        partition._high_watermark = offset
+        if partition.role == LEADER:
+            partition._announce_high_watermark()
+
+
 class PartitionCore(Component):
     """The fields of a partition. `manager` sends its requests and completes its delayed fetches."""
+
+    role: str | None = witnessed("role")
+    leader_epoch: int = witnessed("leader_epoch")
+    partition_epoch: int = witnessed("partition_epoch")
+    isr: tuple[int, ...] = witnessed("isr")
+    pending: PendingIsr | None = witnessed("pending")
+    high_watermark: int = witnessed("high_watermark", _move_high_watermark)
 
     def __init__(
         self, node: Node, config: KafkaConfig, manager: Any, topic: str, topic_id: str, index: int, log: ReplicaLog
@@ -102,20 +118,24 @@ class PartitionCore(Component):
         self.index = index
         self.name = f"{topic}-{index}"
         self.log = log
-        self.role: str | None = None
+        self.witness = log.witness = ReplicaWitness(node, self)
+        self.role = None
         self.leader_id = -1
         self.leader_epoch = -1
         self.partition_epoch = -1
         self.epoch_start_offset = 0
         self.replicas: tuple[int, ...] = ()
-        self.isr: tuple[int, ...] = ()
-        self.pending: PendingIsr | None = None
+        self.isr = ()
+        self.pending = None
         self.followers: dict[int, FollowerState] = {}
-        self.high_watermark = 0
+        self._high_watermark = 0
         self.waiting: list[DelayedProduce] = []
         #: by producer id
         self.guards: dict[int, VerificationGuard] = {}
         self.fetching_stopped = False
+
+    def _announce_high_watermark(self) -> None:
+        raise NotImplementedError
 
     def effective_min_isr(self) -> int:
         """min.insync.replicas of the topic, the cluster or the broker, at most the number of replicas."""
@@ -173,29 +193,3 @@ class PartitionCore(Component):
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
         self._node.observe(f, self.name, value, None, **epochs)
-
-
-def record_id(record: Record) -> str:
-    """A record's name in the history: the client's value, or key and value for internal topics."""
-    if record.key is None:
-        return str(record.value)
-    return f"{record.key!s}={record.value!s}"
-
-
-def record_names(batch: RecordBatch) -> dict[str, Any]:
-    """Return the fields of an observation that name a batch's records. A whole payload has one name and a count."""
-    if batch.names is None:
-        batch.names = _names(batch)  # type: ignore[misc]  # mypy misses the inherited slot
-    if batch.payload is None or batch.is_thinned:
-        return {"records": batch.names[:]}
-    return {"records": batch.names[:], "count": batch.end_offset - batch.base_offset}
-
-
-def _names(batch: RecordBatch) -> list[str]:
-    if batch.payload is not None and batch.is_thinned:
-        return [f"{batch.payload.name}#{offset - batch.base_offset}" for offset in batch.record_offsets]
-    if batch.payload is not None:
-        return [batch.payload.name]
-    if batch.marker is not None and batch.records:
-        return [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]
-    return list(map(record_id, batch.records))

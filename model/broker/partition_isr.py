@@ -5,7 +5,7 @@ members that are being removed (KIP-497). So all members have every record below
 controller decides.
 """
 
-from fencepost.model.broker.partition_core import FOLLOWER, LEADER, FollowerState, PartitionCore, PendingIsr
+from fencepost.model.broker.partition_core import LEADER, FollowerState, PartitionCore, PendingIsr
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 
@@ -24,8 +24,6 @@ UNKNOWN_EPOCH = -1
 
 class PartitionIsr(PartitionCore):
     """Proposes ISR changes and advances the high watermark."""
-
-    RECORDED_ATTRIBUTES = ("high_watermark", "isr")
 
     def complete_waiting(self) -> None:
         """Answer every produce that the high watermark has passed."""
@@ -88,13 +86,6 @@ class PartitionIsr(PartitionCore):
     def _propose(self, isr: tuple[int, ...], maximal: tuple[int, ...]) -> None:
         self.pending = PendingIsr(isr, maximal, self.partition_epoch)
         epochs = tuple((member, self._member_epoch(member)) for member in isr)
-        value = {
-            "topic_id": self.topic_id,
-            "isr": list(isr),
-            "maximal_isr": list(maximal),
-            "broker_epochs": [epoch for _, epoch in epochs],
-        }
-        self._observe("isr-proposed", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
         self._send_alter_partition(self.pending, epochs)
         self._node.at_point("broker.isr-proposed")
 
@@ -130,7 +121,6 @@ class PartitionIsr(PartitionCore):
             self._take_answer(response)
         elif response is not None and response.error == errors.INELIGIBLE_REPLICA:
             self.pending = None
-            self.observe_isr("reverted")
             self.maybe_advance_high_watermark()
         elif response is None or not self.waits_for_metadata(response.error):
             backoff_us = self._config.controller_channel_retry_backoff_us
@@ -159,7 +149,6 @@ class PartitionIsr(PartitionCore):
         self._manager.follower_fetches.note_change(self.name)  # a removed follower rejoins only by a new fetch
         self.isr = response.isr
         self.partition_epoch = response.partition_epoch
-        self.observe_isr("answer")
         self._node.at_point("broker.isr-committed")
         self.on_isr_committed()
 
@@ -173,11 +162,6 @@ class PartitionIsr(PartitionCore):
     def on_isr_committed(self) -> None:
         """Advance the high watermark, which no longer waits for the removed members (KAFKA-13091)."""
         self.maybe_advance_high_watermark()
-
-    def observe_isr(self, why: str) -> None:
-        """Record the leader's view of the ISR in the history."""
-        value = {"topic_id": self.topic_id, "isr": list(self.isr), "maximal_isr": list(self.maximal_isr), "why": why}
-        self._observe("isr-changed", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
 
     # --- the high watermark ---------------------------------------------------------------------------------------
 
@@ -214,32 +198,12 @@ class PartitionIsr(PartitionCore):
                     return
         if self.has_enough_replicas():
             self.high_watermark = candidate
-            self._announce_high_watermark()
 
     def _announce_high_watermark(self) -> None:
-        """Record a leader's new high watermark, and answer the requests that wait for it."""
-        value = {
-            "topic_id": self.topic_id,
-            "high_watermark": self.high_watermark,
-            "role": LEADER,
-            "isr": list(self.isr),
-            "maximal_isr": list(self.maximal_isr),
-            "min_isr": self.effective_min_isr(),
-        }
-        self._observe("high-watermark", value, leader_epoch=self.leader_epoch)
+        """Answer the requests that wait for a leader's new high watermark. Each assignment calls this."""
         self._node.at_point("broker.high-watermark")
         self.complete_waiting()
         self._manager.on_high_watermark(self)
-
-    def record_assignment(self, name: str) -> None:
-        if name == "isr":
-            if self.role == LEADER:
-                self.observe_isr("metadata")
-        elif self.role == LEADER:
-            self._announce_high_watermark()
-        else:
-            value = {"topic_id": self.topic_id, "high_watermark": self.high_watermark, "role": FOLLOWER}
-            self._observe("high-watermark", value, leader_epoch=self.leader_epoch)
 
     def subject_of(self, arguments: tuple[object, ...]) -> str:
         return self.name
@@ -258,5 +222,3 @@ class PartitionIsr(PartitionCore):
             high_watermark = max(log.start_offset, min(high_watermark, log.end_offset))
         if high_watermark != self.high_watermark:
             self.high_watermark = high_watermark
-            value = {"topic_id": self.topic_id, "high_watermark": high_watermark, "role": FOLLOWER}
-            self._observe("high-watermark", value, leader_epoch=self.leader_epoch)

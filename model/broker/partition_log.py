@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_names
+from fencepost.model.broker.partition_core import DelayedProduce
 from fencepost.model.broker.partition_producers import PartitionProducers
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, NEVER
 from fencepost.model.kernel.scheduler import cancel
@@ -59,7 +59,6 @@ class PartitionLog(PartitionProducers):
         """Append the result of `next_batch`. With a single replica, the high watermark advances at once."""
         self._append(batch)
         self._flush_if_due()
-        self._observe_leader_append(batch)
         self._node.at_point("broker.appended")
         self.maybe_advance_high_watermark()
         self._manager.follower_fetches.complete(self)
@@ -69,11 +68,9 @@ class PartitionLog(PartitionProducers):
         if not batches:
             return
         assert batches[0].base_offset >= self.log.end_offset, f"{self.name}: the fetched batches overlap the log"
-        old_end_offset = self.log.end_offset
         for batch in batches:
             self._append(batch, batch is batches[0])
         self._flush_if_due()
-        self._observe_follower_append(batches, old_end_offset)
         self._node.at_point("broker.follower-appended")
 
     def _append(self, batch: RecordBatch, is_first: bool = True) -> None:
@@ -100,13 +97,6 @@ class PartitionLog(PartitionProducers):
         self.log.truncate_to(end_offset)
         if end_offset >= old_end_offset:
             return
-        value = {
-            "topic_id": self.topic_id,
-            "end_offset": self.log.end_offset,
-            "old_end_offset": old_end_offset,
-            "high_watermark": self.high_watermark,
-        }
-        self._observe("log-truncate", value, leader_epoch=self.leader_epoch)
         if self.high_watermark > self.log.end_offset:
             self.set_follower_high_watermark(self.log.end_offset)
         self.observe_derived_state()
@@ -189,15 +179,6 @@ class PartitionLog(PartitionProducers):
         enough = self.has_enough_replicas()
         for entry in done:
             cancel(entry.timer)
-            if enough and entry.batch is not None:
-                value = {
-                    "topic_id": self.topic_id,
-                    "base_offset": entry.batch.base_offset,
-                    "acks": -1,
-                    "end_offset": entry.required_offset,
-                    **record_names(entry.batch),
-                }
-                self._observe("produce-answered", value, leader_epoch=self.leader_epoch)
             entry.answer(None if enough else errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND, *entry.context)
 
     def fail_waiting(self, error: str) -> None:
@@ -213,51 +194,3 @@ class PartitionLog(PartitionProducers):
             self.waiting = [entry for entry in self.waiting if entry.deadline_us > now_us]
             for entry in expired:
                 entry.answer(errors.REQUEST_TIMED_OUT, *entry.context)
-
-    def _observe_leader_append(self, batch: RecordBatch) -> None:
-        value = {"topic_id": self.topic_id, "base_offset": batch.base_offset, **record_names(batch), "role": LEADER}
-        if batch.producer_id >= 0:
-            value["producer"] = [batch.producer_id, batch.producer_epoch, batch.base_sequence]
-        if batch.marker is not None:
-            value["marker"] = [batch.marker.outcome, batch.marker.coordinator_epoch]
-        elif batch.is_transactional:
-            value["transactional"] = True
-        self._observe("log-append", value, leader_epoch=batch.leader_epoch)
-
-    def _observe_follower_append(self, batches: tuple[RecordBatch, ...], end_offset: int) -> None:
-        """Record one event for each run of consecutive records of one epoch. A payload has an event of its own."""
-        first = batches[0]
-        if len(batches) == 1 and first.base_offset == end_offset and not first.is_thinned:
-            value = {"topic_id": self.topic_id, "base_offset": end_offset, **record_names(first), "role": FOLLOWER}
-            self._observe("log-append", value, leader_epoch=first.leader_epoch)
-            return
-        runs: list[tuple[int, dict[str, Any]]] = []
-        for batch in batches:
-            for base_offset, next_offset, names in _pieces(batch):
-                epoch, last = runs[-1] if runs else (-1, {})
-                if epoch == batch.leader_epoch and base_offset == end_offset and "count" not in last | names:
-                    last["records"] += names["records"]
-                else:
-                    value = {"topic_id": self.topic_id, "base_offset": base_offset, **names, "role": FOLLOWER}
-                    if base_offset > end_offset:
-                        value["compacted_by"] = self.leader_id
-                    runs.append((batch.leader_epoch, value))
-                end_offset = next_offset
-        for epoch, value in runs:
-            self._observe("log-append", value, leader_epoch=epoch)
-
-
-def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:
-    """Split a batch into (base offset, end offset, record names) for the history.
-
-    An intact batch is one piece. If compaction has removed records, each remaining record is a piece, and an empty
-    piece marks the batch's end.
-    """
-    names = record_names(batch)
-    if not batch.is_thinned:
-        return [(batch.base_offset, batch.end_offset, names)]
-    pieces = [
-        (offset, offset + 1, {"records": [name]})
-        for offset, name in zip(batch.record_offsets, names["records"], strict=True)
-    ]
-    return [*pieces, (batch.end_offset, batch.end_offset, {"records": []})]

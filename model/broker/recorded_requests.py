@@ -149,7 +149,8 @@ def _producer(response: InitProducerIdResponse | transaction.EndTxnResponse) -> 
 
 
 def _committed(response: group.OffsetCommitResponse | transaction.TxnOffsetCommitResponse) -> _Fields:
-    return {"partial": True} if response.refused else {}
+    refused = sorted(one if isinstance(one, str) else partition_name(one) for one in response.refused)
+    return {"partial": True, "refused": refused} if refused else {}
 
 
 _OF_GROUPS: dict[type, Callable[[Any], _Fields]] = {

@@ -22,6 +22,7 @@ from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.produce_requests import ProduceRequests
+from fencepost.model.broker.replica_witness import WitnessedChannel
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.broker.tiered.manager import RemoteLogManager
 from fencepost.model.broker.verification import TransactionVerifier
@@ -61,11 +62,11 @@ class ReplicaManager(HostedPartitions, Component):
         self._node = node
         self._config = config
         self._composer = composer
-        self.controller_channel = controller_channel
         self.broker_epoch = -1
         self.partition_listeners: list[PartitionListener] = []
         #: (topic id, partition) -> name, for the hosted replicas
         self._hosted: dict[tuple[str, int], str] = {}
+        self.controller_channel = WitnessedChannel(controller_channel, self.partitions, self._hosted)
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
         self.log_settings = composer(TopicSettings)(node.node_id, config, image)

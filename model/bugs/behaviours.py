@@ -10,11 +10,9 @@ from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.features import WITH_DYNAMIC_QUORUM
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
-from fencepost.model.controller.result import Evidence
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.procedures.nodes import ConfiguredReplica
 from fencepost.model.procedures.storage_tool import StorageTool
-from fencepost.model.protocol.controller import BrokerRegistrationRequest
 from fencepost.model.raft.core import UNATTACHED
 from fencepost.model.raft.replica import RaftReplica
 
@@ -36,14 +34,8 @@ class RenewsFencedSessions(ClusterControl):
 class FencedMayBeReplaced(ClusterControl):
     """A fenced broker has no session, so a new incarnation replaces it at once."""
 
-    def is_duplicate_registration(
-        self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int
-    ) -> bool:
-        return not existing.fenced and super().is_duplicate_registration(request, existing, now_us)
-
-    def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
-        if not existing.fenced:
-            super()._note_live_predecessor(evidence, existing, now_us)
+    def has_session_while_fenced(self) -> bool:
+        return False
 
 
 class PassiveVoter(RaftReplica):

@@ -49,6 +49,7 @@ class ClientProcess(Node):
     transactional_producers, consumers_made: how many of these it has made.
     begun: how many operations of each kind it has invoked.
     busy_until_us: the application starts no operation before this time.
+    has_finished: only the last reads of the run are left, so its consumers no longer commit at intervals.
     """
 
     # With those of `Node` there are too many attributes for Python's compact instance dictionaries.
@@ -76,6 +77,7 @@ class ClientProcess(Node):
         self.stream = simulation.streams(f"client {index}")
         self.begun: dict[str, int] = {}
         self.busy_until_us = 0
+        self.has_finished = False
         self.composer = Composer()
         self.controller_addresses: dict[int, str] = {}
         self._recorder = recorder
@@ -114,6 +116,11 @@ class ClientProcess(Node):
             *self._operations[: self._next],
             *(other for other in self._operations[self._next :] if other | Op(at_us=0) != operation | Op(at_us=0)),
         ]
+
+    @property
+    def started(self) -> Sequence[Op]:
+        """The operations that have begun."""
+        return self._operations[: self._next]
 
     @property
     def remaining(self) -> Sequence[Op]:

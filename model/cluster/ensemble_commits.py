@@ -31,7 +31,9 @@ class EnsembleCommits:
             self._metadata.node = node
             self._metadata.apply(transaction)
             checksums = {change.path: _checksum_after(change) for change in changes_of(transaction.body)}
-            node.observe("zk-committed", value={"zxid": transaction.zxid, "znodes": checksums})
+            value = {"zxid": transaction.zxid, "znodes": checksums}
+            announced = [path for change in changes_of(transaction.body) if (path := _announced_by(change))]
+            node.observe("zk-committed", value={**value, "announces": announced} if announced else value)
             was_claimed = self.is_claimed
             for change in changes_of(transaction.body):
                 if change.path == znodes.CONTROLLER:
@@ -54,6 +56,12 @@ def changes_of(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | tx
     for part in body.parts if isinstance(body, txns.MultiTxn) else (body,):
         if isinstance(part, txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn):
             yield part
+
+
+def _announced_by(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -> str | None:
+    if isinstance(change, txns.CreateTxn) and isinstance(change.data, znodes.AclChangeZnode | znodes.ConfigChangeZnode):
+        return znodes.announced_path(change.data)
+    return None
 
 
 def _checksum_after(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -> int:

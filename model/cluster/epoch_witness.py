@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, get_args
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, Forgetting, Scope, SeenEpoch, SeenEpochs
 from fencepost.model.cluster.message_epochs import AUTHORITIES, ControlRequest, RoleRequest, ended_roles, is_accepted
+from fencepost.model.kernel.boundary import WatchedReply
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
@@ -52,18 +53,6 @@ class _Delivery(NamedTuple):
     sender: int
     message: Any
     stale: list[_Stale]
-
-
-class _WatchedReply(Reply):
-    __slots__ = ("_on_response",)
-
-    def __init__(self, inner: Reply, on_response: Callable[[Any], None]) -> None:
-        super().__init__(inner.connection, inner.correlation)
-        self._on_response = on_response
-
-    def send(self, response: Any) -> None:
-        self._on_response(response)
-        super().send(response)
 
 
 class StaleRequest(NamedTuple):
@@ -118,7 +107,7 @@ class EpochWitness:
             delivery = _Delivery(node, reply.peer, request, stale)
             if stale and self.kept is not None:
                 self.kept.append((self._simulation.scheduler.now_us, delivery, list(stale)))
-            self._watch(delivery, handler, _WatchedReply(reply, partial(self._on_response, delivery)))
+            self._watch(delivery, handler, WatchedReply(reply, partial(self._on_response, delivery)))
         else:
             handler(request, reply)
 
@@ -132,6 +121,8 @@ class EpochWitness:
             callback(response, *context)
 
     def _adopted(self, node: int) -> dict[Scope, SeenEpoch]:
+        if self._simulation.scheduler.due_witnesses:
+            self._simulation.scheduler.record_changes()
         events: list[Any] = self._simulation.recorder.events
         if len(events) > self._events_read:
             for event in events[self._events_read :]:
@@ -153,6 +144,7 @@ class EpochWitness:
         events, disk = self._simulation.recorder.events, self._simulation.disk(delivery.node)
         first, fsyncs = len(events), disk.fsyncs
         handler(delivery.message, *arguments)
+        self._simulation.scheduler.record_changes()
         for stale in list(delivery.stale):
             kind, partition = stale.scope
             # The other partitions of the message may have current epochs.

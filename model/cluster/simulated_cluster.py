@@ -15,6 +15,7 @@ from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.cluster.epoch_witness import EpochWitness
 from fencepost.model.cluster.message_epochs import AUTHORITIES
 from fencepost.model.cluster.remote_store import RemoteStore
+from fencepost.model.cluster.request_witness import WITNESSED, RequestWitness
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
@@ -70,7 +71,9 @@ class SimulatedCluster(DiskFaults):
         self.network = Network(self.simulation)
         self.simulation.reports_copies = True
         self.witness = EpochWitness(self.simulation)
-        self.network.links.witnesses = dict.fromkeys(AUTHORITIES, self.witness)
+        witnesses = self.network.links.witnesses
+        witnesses.update(dict.fromkeys(AUTHORITIES, self.witness))
+        witnesses.update(dict.fromkeys(WITNESSED, RequestWitness(self.network.nodes, witnesses)))
         self.recorder = recorder
         self.brokers = shape.broker_ids()
         self.client_ids = shape.client_ids()

@@ -22,7 +22,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.heartbeat_manager import NO_ACTIVE_BROKER, HeartbeatManager, HeartbeatState
 from fencepost.model.controller.replication_control import ReplicationControl
-from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.controller.result import ApiError, Result, refused
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
@@ -89,30 +89,24 @@ class ClusterControl(Component):
     def register_broker(self, request: BrokerRegistrationRequest, next_offset: int, now_us: int) -> Result:
         """Handle BrokerRegistration. Raises ApiError DUPLICATE_BROKER_REGISTRATION."""
         existing = self._image.brokers.get(request.broker_id)
-        evidence = _registration_evidence(request, existing)
         if existing is not None and self.is_duplicate_registration(request, existing, now_us):
-            error = errors.DUPLICATE_BROKER_REGISTRATION
-            raise ApiError(error, evidence._replace(error=error))
+            raise ApiError(errors.DUPLICATE_BROKER_REGISTRATION)
         records: list[Any] = []
         broker_epoch, fenced, in_controlled_shutdown = next_offset, True, False
         if existing is not None and request.incarnation_id == existing.incarnation_id:
             fenced, in_controlled_shutdown = existing.fenced, existing.in_controlled_shutdown
             if self.keeps_broker_epoch(request, existing):
                 broker_epoch = existing.broker_epoch
-        else:
-            if existing is not None:
-                self._note_live_predecessor(evidence, existing, now_us)
-            if existing is None or self.must_leave_isrs(request, existing):
-                records += self._changes_for_new_incarnation(request, existing)
+        elif existing is None or self.must_leave_isrs(request, existing):
+            records += self._changes_for_new_incarnation(request, existing)
         self.heartbeats.forget(request.broker_id)
         records.append(
             RegisterBrokerRecord(
                 request.broker_id, request.incarnation_id, broker_epoch, fenced, in_controlled_shutdown
             )
         )
-        evidence.epochs["broker_epoch"] = broker_epoch
         points = ("controller.registered-broker",)
-        return Result(records, BrokerRegistrationResponse(None, broker_epoch), (evidence,), points)
+        return Result(records, BrokerRegistrationResponse(None, broker_epoch), points)
 
     def is_duplicate_registration(
         self,
@@ -122,13 +116,12 @@ class ClusterControl(Component):
     ) -> bool:
         """Return whether another incarnation of the broker still has a valid session."""
         alive = self.heartbeats.has_valid_session(request.broker_id, existing.broker_epoch, now_us)
-        return alive and request.incarnation_id != existing.incarnation_id
+        is_other = request.incarnation_id != existing.incarnation_id
+        return alive and is_other and (not existing.fenced or self.has_session_while_fenced())
 
-    def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
-        """Add to the evidence that the previous incarnation still had a valid session, if it had one."""
-        silent_us = self.heartbeats.silent_us(existing.broker_id, existing.broker_epoch, now_us)
-        if silent_us is not None and silent_us <= self._session_us:
-            evidence.value["previous_silent_us"] = silent_us
+    def has_session_while_fenced(self) -> bool:
+        """Return True: from Kafka 4.0 on, a fenced broker's heartbeats keep its session (KAFKA-17793)."""
+        return True
 
     def keeps_broker_epoch(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
         """Return whether this is a retry of the same incarnation, which must keep its epoch (KAFKA-16952)."""
@@ -172,7 +165,6 @@ class ClusterControl(Component):
 
     def note_heartbeat(self, request: BrokerHeartbeatRequest, now_us: int) -> None:
         """Record the arrival of a heartbeat, before it waits in the event queue."""
-        self.heartbeats.note_heartbeat(request.broker_id, request.broker_epoch, now_us)
         if self.renews_session_on_arrival():
             self.heartbeats.renew_session(request.broker_id, request.broker_epoch, now_us)
 
@@ -190,10 +182,8 @@ class ClusterControl(Component):
         """Handle BrokerHeartbeat. Raises ApiError STALE_BROKER_EPOCH, also for a broker that is not registered."""
         broker_id = request.broker_id
         registration = self._image.brokers.get(broker_id)
-        evidence = _heartbeat_evidence(request, registration)
         if registration is None or self.is_stale_heartbeat(request, registration):
-            error = errors.STALE_BROKER_EPOCH
-            raise ApiError(error, *(entry._replace(error=error) for entry in evidence))
+            raise ApiError(errors.STALE_BROKER_EPOCH)
         if not self.renews_session_on_arrival():
             self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
         state = self.heartbeats.state(broker_id)
@@ -209,9 +199,7 @@ class ClusterControl(Component):
         records += offline
         # Kafka forgets the offset when it applies a change of the broker's registration.
         state.metadata_offset = -1 if records else request.current_metadata_offset
-        if following != current:
-            evidence += self._offset_evidence(request, registration, current, following)
-        result, is_fenced = Result(records, None, evidence, points), following in (FENCED, SHUTDOWN_NOW)
+        result, is_fenced = Result(records, None, points), following in (FENCED, SHUTDOWN_NOW)
         if is_fenced:
             state.controlled_shutdown_offset = -1
         elif following == CONTROLLED_SHUTDOWN:
@@ -265,28 +253,6 @@ class ClusterControl(Component):
             if not broker.fenced and not self.heartbeats.state(broker_id).shutting_down
         }
 
-    def _offset_evidence(
-        self,
-        request: BrokerHeartbeatRequest,
-        registration: BrokerRegistration,
-        current: str,
-        following: str,
-    ) -> tuple[Evidence, ...]:
-        """Return evidence of the offsets that brokers had applied when this one is unfenced or allowed to stop."""
-        broker_id = registration.broker_id
-        if (current, following) == (FENCED, UNFENCED):
-            awaited, reported = registration.registration_offset, {broker_id: request.current_metadata_offset}
-        elif (current, following) == (CONTROLLED_SHUTDOWN, SHUTDOWN_NOW):
-            awaited, reported = self.heartbeats.state(broker_id).controlled_shutdown_offset, self._active_offsets()
-        elif (current, following) == (UNFENCED, SHUTDOWN_NOW) and not request.want_fence:
-            awaited, reported = -1, {}
-        else:
-            return ()
-        value = {"broker": broker_id, "state": following, "awaited_offset": awaited, "reported": list(reported.items())}
-        if following == SHUTDOWN_NOW:
-            value["leads"] = self._replication.led_by(broker_id)
-        return (Evidence("broker-changed", None, value, None, {"broker_epoch": registration.broker_epoch}),)
-
     def _note_controlled_shutdown(self, broker_id: int, offset: int) -> None:
         """Record the offset that every active broker must apply before this broker may stop."""
         state = self.heartbeats.state(broker_id)
@@ -330,15 +296,7 @@ class ClusterControl(Component):
         if registration.fenced:  # Kafka also repeats the record that has fenced it
             return Result(self._replication.changes_for_lost_broker(broker_id), True)
         self.heartbeats.state(broker_id).controlled_shutdown_offset = -1
-        evidence = self._fencing_evidence(broker_id, broker_epoch, now_us)
-        return Result(self._fence(registration), True, (evidence,), ("controller.fenced-broker",))
-
-    def _fencing_evidence(self, broker_id: int, broker_epoch: int, now_us: int) -> Evidence:
-        value = {"broker": broker_id, "state": FENCED, "awaited_offset": -1, "reported": []}
-        heard_us = self.heartbeats.last_heard_us(broker_id, broker_epoch)
-        if heard_us is not None:
-            value["silent_us"] = now_us - heard_us
-        return Evidence("broker-changed", None, value, None, {"broker_epoch": broker_epoch})
+        return Result(self._fence(registration), True, ("controller.fenced-broker",))
 
     # --- producer ids -----------------------------------------------------------------------------------------------
 
@@ -349,27 +307,3 @@ class ClusterControl(Component):
         first = self._image.scalars.get("next_producer_id", 0)
         record = ProducerIdsRecord(request.broker_id, request.broker_epoch, first + PRODUCER_ID_BLOCK_SIZE)
         return Result([record], AllocateProducerIdsResponse(None, first, PRODUCER_ID_BLOCK_SIZE))
-
-
-def _registration_evidence(request: BrokerRegistrationRequest, existing: BrokerRegistration | None) -> Evidence:
-    value = {
-        "broker": request.broker_id,
-        "incarnation_id": request.incarnation_id,
-        "previous_incarnation_id": None if existing is None else existing.incarnation_id,
-        "previous_fenced": None if existing is None else existing.fenced,
-    }
-    previous_epoch = -1 if existing is None else existing.broker_epoch
-    epochs = {"broker_epoch": -1, "previous_broker_epoch": previous_epoch}
-    return Evidence("broker-registration", None, value, None, epochs)
-
-
-def _heartbeat_evidence(
-    request: BrokerHeartbeatRequest,
-    registration: BrokerRegistration | None,
-) -> tuple[Evidence, ...]:
-    """Return evidence only for a heartbeat with a wrong epoch; normal heartbeats would flood the history."""
-    current = -1 if registration is None else registration.broker_epoch
-    if request.broker_epoch == current:
-        return ()
-    epochs = {"broker_epoch": request.broker_epoch, "current_broker_epoch": current}
-    return (Evidence("broker-heartbeat", None, {"broker": request.broker_id}, None, epochs),)

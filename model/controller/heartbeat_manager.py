@@ -35,7 +35,6 @@ class HeartbeatManager:
     def __init__(self, session_us: int) -> None:
         self._session_us = session_us
         self._contact_us: dict[tuple[int, int], int] = {}
-        self._heard_us: dict[tuple[int, int], int] = {}
         self.states: dict[int, HeartbeatState] = {}
 
     def state(self, broker_id: int) -> HeartbeatState:
@@ -51,14 +50,6 @@ class HeartbeatManager:
 
     # --- sessions -------------------------------------------------------------------------------------------------
 
-    def note_heartbeat(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
-        """Record the arrival of a heartbeat, without renewing the session."""
-        self._heard_us[broker_id, broker_epoch] = now_us
-
-    def last_heard_us(self, broker_id: int, broker_epoch: int) -> int | None:
-        """Return when the last heartbeat arrived, or None if none did."""
-        return self._heard_us.get((broker_id, broker_epoch))
-
     def renew_session(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
         """Renew the broker's session."""
         self._contact_us[(broker_id, broker_epoch)] = now_us
@@ -67,11 +58,6 @@ class HeartbeatManager:
         """Return whether the session was renewed within the session timeout."""
         contact_us = self._contact_us.get((broker_id, broker_epoch))
         return contact_us is not None and now_us <= contact_us + self._session_us
-
-    def silent_us(self, broker_id: int, broker_epoch: int, now_us: int) -> int | None:
-        """Return the time since the session was renewed, or None if there is no session."""
-        contact_us = self._contact_us.get((broker_id, broker_epoch))
-        return None if contact_us is None else now_us - contact_us
 
     def take_expired(self, now_us: int) -> tuple[int, int] | None:
         """Remove one expired session and return its (broker id, broker epoch); None if none has expired."""

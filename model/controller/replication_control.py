@@ -21,7 +21,7 @@ from fencepost.model.controller.partition_change import (
     UNCLEAN,
     PartitionChangeBuilder,
 )
-from fencepost.model.controller.result import ApiError, ControllerFault, Evidence, Result, refused
+from fencepost.model.controller.result import ApiError, ControllerFault, Result, refused
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.fencing_checks import fencing_check
@@ -73,15 +73,6 @@ class ReplicationControl(Component):
     def has_leaderships(self, broker_id: int) -> bool:
         """Return whether the broker leads any partition."""
         return any(partition.leader == broker_id for partition in self._image.partitions.values())
-
-    def led_by(self, broker_id: int) -> list[str]:
-        """The topic-partitions that the broker leads."""
-        names = self._image.topic_names
-        return [
-            f"{names[topic_id]}-{index}"
-            for (topic_id, index), partition in sorted(self._image.partitions.items())
-            if partition.leader == broker_id
-        ]
 
     # --- partition changes caused by a broker's state ---------------------------------------------------------------
 
@@ -144,13 +135,12 @@ class ReplicationControl(Component):
 
     def alter_partition(self, request: AlterPartitionRequest) -> Result:
         """Handle AlterPartition. Raises ApiError for a stale broker epoch; see the module for the order of checks."""
-        evidence = self._alter_partition_evidence(request)
         if self.is_stale_broker_epoch(request.broker_id, request.broker_epoch):
-            raise ApiError(errors.STALE_BROKER_EPOCH, evidence._replace(error=errors.STALE_BROKER_EPOCH))
+            raise ApiError(errors.STALE_BROKER_EPOCH)
         key = (request.topic_id, request.partition)
         error = self._alter_partition_error(request)
         if error is not None:
-            return Result(response=AlterPartitionResponse(error), evidence=(evidence._replace(error=error),))
+            return Result(response=AlterPartitionResponse(error))
         partition = self._image.partitions[key]
         builder = self._builder(key, self._active_brokers())
         builder.target_isr = tuple(broker_id for broker_id, _ in request.new_isr)
@@ -158,12 +148,11 @@ class ReplicationControl(Component):
         record = builder.build()
         points = ("controller.alter-partition",)
         if record is None:
-            return Result([], _current(partition), (evidence,), points)
+            return Result([], _current(partition), points)
         after = partition.merge(record)
         if record.leader not in (NO_LEADER_CHANGE, request.broker_id):
-            error = errors.NEW_LEADER_ELECTED
-            return Result([record], AlterPartitionResponse(error), (evidence._replace(error=error),), points)
-        return Result([record], _current(after), (evidence,), points)
+            return Result([record], AlterPartitionResponse(errors.NEW_LEADER_ELECTED), points)
+        return Result([record], _current(after), points)
 
     def _alter_partition_error(self, request: AlterPartitionRequest) -> str | None:
         if request.topic_id not in self._image.topic_names:
@@ -237,26 +226,6 @@ class ReplicationControl(Component):
     def is_other_incarnation(self, broker_epoch: int, registration: BrokerRegistration) -> bool:
         """Return whether the leader saw another incarnation than the registered one; -1 is not checked (KIP-903)."""
         return broker_epoch not in (-1, registration.broker_epoch)
-
-    def _alter_partition_evidence(self, request: AlterPartitionRequest) -> Evidence:
-        partition = self._image.partitions.get((request.topic_id, request.partition))
-        registration = self._image.brokers.get(request.broker_id)
-        topic = self._image.topic_names.get(request.topic_id, request.topic_id)
-        value = {
-            "topic_id": request.topic_id,
-            "broker": request.broker_id,
-            "isr": [broker_id for broker_id, _ in request.new_isr],
-            "broker_epochs": [epoch for _, epoch in request.new_isr],
-        }
-        epochs = {
-            "leader_epoch": request.leader_epoch,
-            "partition_epoch": request.partition_epoch,
-            "broker_epoch": request.broker_epoch,
-            "current_leader_epoch": -1 if partition is None else partition.leader_epoch,
-            "current_partition_epoch": -1 if partition is None else partition.partition_epoch,
-            "current_broker_epoch": -1 if registration is None else registration.broker_epoch,
-        }
-        return Evidence("alter-partition", f"{topic}-{request.partition}", value, None, epochs)
 
     # --- elections ------------------------------------------------------------------------------------------------
 

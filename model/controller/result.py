@@ -1,4 +1,4 @@
-"""The result of a controller operation: records to append, a response, and evidence for the history.
+"""The result of a controller operation: records to append, and a response.
 
 An operation only reads the image and returns a `Result`. The controller appends the records, applies them and answers
 when they are committed. An operation that fails as a whole raises `ApiError`, which is answered at once. An error for
@@ -7,28 +7,17 @@ one topic or partition is a normal response without records, and waits for pendi
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.model.protocol.controller import AdminResponse
-
-
-class Evidence(NamedTuple):
-    """An observation that is recorded after the operation has taken effect."""
-
-    f: str
-    key: str | None
-    value: dict[str, Any]
-    error: str | None
-    epochs: dict[str, int]
 
 
 class ApiError(Exception):
     """The request as a whole is refused with `error`; answered at once (Kafka's ApiException)."""
 
-    def __init__(self, error: str, *evidence: Evidence) -> None:
+    def __init__(self, error: str) -> None:
         super().__init__(error)
         self.error = error
-        self.evidence = evidence
 
 
 class ControllerFault(Exception):
@@ -50,7 +39,6 @@ class Result:
 
     records: list[Any] = field(default_factory=list)
     response: Any = None
-    evidence: tuple[Evidence, ...] = ()
     points: tuple[str, ...] = ()
     after_append: tuple[Callable[..., None], tuple[Any, ...]] | None = None
 

@@ -26,7 +26,8 @@ from fencepost.model.controller.decisions import DecisionSource, ModelDecisions,
 from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
-from fencepost.model.controller.result import ApiError, ControllerFault, Evidence, Result, record_as_data
+from fencepost.model.controller.result import ApiError, ControllerFault, Result, record_as_data
+from fencepost.model.controller.witness import DecisionWitness
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -76,6 +77,9 @@ class ControllerStateMachine:
         self.configuration, self.replication, self.cluster = model.configuration, model.replication, model.cluster
         self._admin = model.admin
         self._decisions = composer(DecisionSource)().decisions(model)
+        self._witness = DecisionWitness(
+            node, self.image, config.broker_session_timeout_us, self.cluster.has_session_while_fenced
+        )
         self._tasks = PeriodicTasks(node, config, self._decide, self.image, self._task_is_due)
         self.queue = EventQueue(node)
         self.replication.on_elect_again(self._elect_again)
@@ -133,7 +137,7 @@ class ControllerStateMachine:
     # --- operations -----------------------------------------------------------------------------------------------
 
     def _decide(self, question: Question) -> Result:
-        return self._decisions.decide(question, self.next_write_offset)
+        return self._witness.decide(self._decisions, question, self.next_write_offset)
 
     def _write(
         self,
@@ -156,7 +160,6 @@ class ControllerStateMachine:
             self._renounce()
             return
         except ApiError as refusal:
-            self._observe_all(refusal.evidence)
             _answer(reply, response_type(refusal.error))
             return
         if result.records:
@@ -192,8 +195,7 @@ class ControllerStateMachine:
             callback(*args, offset)
         if isinstance(response, AdminResponse):
             response.offset = offset
-        if result.evidence:
-            self._observe_all(result.evidence)
+        self._witness.record()
         if result.records or self.must_wait_for_pending():
             self._deferred.append(Deferred(offset, reply, response))
         elif reply is not None:
@@ -245,10 +247,6 @@ class ControllerStateMachine:
         self._tasks.schedule(task, bool(result.response))
         self._finish_write(result, None, AdminResponse)
 
-    def _observe_all(self, evidence: tuple[Evidence, ...]) -> None:
-        for entry in evidence:
-            self._node.observe(entry.f, entry.key, entry.value, entry.error, **entry.epochs)
-
     # --- becoming active and stepping down --------------------------------------------------------------------------
 
     def _on_leader_change(self, leader_id: int | None, epoch: int) -> None:
@@ -262,6 +260,7 @@ class ControllerStateMachine:
         self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
         self._decisions.activate()
+        self._witness.activate()
         led_epoch, epoch_start_offset = self._leader_change
         value = {
             "next_offset": self.image.next_offset,

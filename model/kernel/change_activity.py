@@ -4,14 +4,13 @@ Kafka's answer is that of the overridden method, in the same state. Only a decis
 """
 
 import inspect
-import sys
 from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
 from fencepost.histories.errors import PluginError
-from fencepost.model.kernel.changes import assigned_by, component_of, is_users, overrides_of
+from fencepost.model.kernel.changes import component_of, is_users, overrides_of
 
 #: The recorded text of an answer or an argument has at most this length.
 _LONGEST = 60
@@ -49,18 +48,7 @@ def watched(change: type) -> type:
         member, method = inspect.getattr_static(change, name), _watching(change, name)
         method.__name__ = name  # a checkpoint stores a timer's method by its name
         members[name] = member.getter(method) if isinstance(member, property) else method
-    own = [member for cls in change.__mro__ if is_users(cls) for member in vars(cls).values()]
-    if not assigned_by(own).isdisjoint(getattr(change, "RECORDED_ATTRIBUTES", ())):
-        members["__setattr__"] = _assign_and_record
     return type(change.__name__, (change,), members)
-
-
-def _assign_and_record(component: Any, name: str, value: object) -> None:
-    """Assign an attribute. The model's code records its own assignments, and this records those of a change."""
-    is_recorded = name in component.RECORDED_ATTRIBUTES and value != getattr(component, name, value)
-    object.__setattr__(component, name, value)
-    if is_recorded and not sys._getframe(1).f_globals["__name__"].startswith("fencepost."):
-        component.record_assignment(name)
 
 
 def _watching(change: type, name: str) -> Callable[..., Any]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from copy import deepcopy
-from typing import Any, ClassVar
+from typing import Any
 
 from fencepost.histories.text.durations import as_us
 from fencepost.model.kernel.change_messages import PluginRequest, deliver_answer, listen, memory_of
@@ -153,17 +153,11 @@ class Component:
 
     __slots__ = ()
     _node: Node
-    #: If a change assigns to one of these, `record_assignment` is called.
-    RECORDED_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
 
     @property
     def host(self) -> Host:
         """The node on which the component runs."""
         return Host(self._node)
-
-    def record_assignment(self, name: str) -> None:
-        """Record the new value of an attribute in the history."""
-        raise NotImplementedError
 
     def subject_of(self, arguments: tuple[Any, ...]) -> str | None:
         """Return the partition or the group that a decision with these arguments is about, if that is known."""

@@ -268,6 +268,8 @@ class Node(Process):
     ) -> None:
         """Record an observation in the history. `fencepost.histories.vocabulary` lists the names and fields."""
         scheduler = self.scheduler
+        if scheduler.due_witnesses:
+            scheduler.record_changes()
         self.simulation.recorder.observe(scheduler.now_us, f, self.node_id, key, value, error, epochs or None)
         if scheduler.probes is not None and f in scheduler.probes.observations:
             scheduler.probes.observed(f, self.node_id)

@@ -51,10 +51,22 @@ class Scheduler:
     stopped: set this to end `run_until` after the current callback.
     tracer: if set, it is notified of every callback and every message.
     probes: set if a fault waits for a message, an fsync or an observation.
+    due_witnesses: those whose component has changed in the current callback (see `boundary`).
     heap, distant, horizon_us: for the kernel only. Every entry in `distant` is due after `horizon_us`.
     """
 
-    __slots__ = ("distant", "events", "heap", "horizon_us", "now_us", "probes", "sequence", "stopped", "tracer")
+    __slots__ = (
+        "distant",
+        "due_witnesses",
+        "events",
+        "heap",
+        "horizon_us",
+        "now_us",
+        "probes",
+        "sequence",
+        "stopped",
+        "tracer",
+    )
 
     def __init__(self) -> None:
         self.now_us = 0
@@ -66,6 +78,14 @@ class Scheduler:
         self.distant: list[Timer] = []
         self.horizon_us = 0
         self.sequence = 0
+        self.due_witnesses: list[Any] = []
+
+    def record_changes(self) -> None:
+        """Let each witness that is due record its component's state."""
+        due, self.due_witnesses = self.due_witnesses, []
+        for witness in due:
+            witness.is_due = False
+            witness.record()
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
         """Run `callback(*args)` in `delay_us` microseconds of virtual time."""
@@ -104,6 +124,7 @@ class Scheduler:
 
     def run_until(self, end_us: int) -> None:
         """Run all callbacks up to and including `end_us`. Then set the clock to `end_us`, unless `stopped` is set."""
+        self.record_changes()
         while self._run_heap(min(end_us, self.horizon_us)):
             if end_us <= self.horizon_us:
                 self.now_us = end_us
@@ -139,6 +160,8 @@ class Scheduler:
             if self.tracer is not None:
                 self.tracer.ran(entry)
             callback(*entry[3])
+            if self.due_witnesses:
+                self.record_changes()
             if self.stopped:
                 return False
         return True

@@ -145,6 +145,7 @@ class Transport:
             scheduler.tracer.sent(self, direction, item)
         probes = scheduler.probes
         if probes is not None and (probes.reports_all_sends or type(item[1]).__name__ in probes.sends):
+            scheduler.record_changes()  # A trigger may ask what the sender has just done.
             probes.sent(self, direction, item)
         arrival_us = scheduler.now_us + links.latency_us + self._random_bits[direction](links.jitter_bits)
         if links.extra_latency_us:

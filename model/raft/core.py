@@ -8,20 +8,22 @@ during an fsync, so methods take a continuation, `then`, that runs afterwards.
 small method that returns a decision, so that a known bug can override it.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.boundary import witnessed
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import RaftBatch, SnapshotId, Voter, VoterSet, VotersRecord
+from fencepost.model.protocol.raft import SnapshotId, Voter, VoterSet
 from fencepost.model.raft.listener import ListenerProgress, RaftListener
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
 from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership, format_voters
+from fencepost.model.raft.witness import RaftWitness
 
 LEADER = "leader"
 FOLLOWER = "follower"
@@ -53,6 +55,12 @@ class Role:
     voted_id: int | None
 
 
+def _move_high_watermark(replica: "ReplicaCore", offset: int | None) -> None:
+    if offset is not None:
+        replica.witness.record_high_watermark(offset)
+    replica._high_watermark = offset
+
+
 class ReplicaCore(Component):
     """The state that all roles share, and the transitions between states.
 
@@ -69,22 +77,23 @@ class ReplicaCore(Component):
     __slots__ = (
         "__dict__",
         "_election_file",
+        "_epoch",
         "_has_fetched",
+        "_high_watermark",
         "_initial_voters",
+        "_leader_id",
         "_listeners",
         "_node",
         "_random",
-        "_records_log_events",
         "_shutting_down",
+        "_state",
         "_timer",
         "_transitions",
+        "_voted_id",
         "_voters_by_id",
         "config",
-        "epoch",
         "has_moved",
-        "high_watermark",
         "is_voter",
-        "leader_id",
         "log",
         "may_join",
         "membership",
@@ -92,17 +101,21 @@ class ReplicaCore(Component):
         "node_id",
         "other_voters",
         "own",
-        "state",
         "thread",
-        "voted_id",
         "voter_set",
         "voters",
+        "witness",
     )
 
     voter_set: VoterSet
     voters: tuple[int, ...]
     other_voters: tuple[int, ...]
     is_voter: bool
+    state: str = witnessed("state")
+    epoch: int = witnessed("epoch")
+    leader_id: int | None = witnessed("leader_id")
+    voted_id: int | None = witnessed("voted_id")
+    high_watermark: int | None = witnessed("high_watermark", _move_high_watermark)
 
     def __init__(
         self, node: Node, config: KafkaConfig, voters: tuple[int, ...], membership: Membership | None = None
@@ -120,11 +133,10 @@ class ReplicaCore(Component):
         )
         self._load_voter_set()
         self._election_file = node.disk.cell("quorum-state", ElectionState())
-        self.state = UNATTACHED
-        self.leader_id: int | None = None
-        self.voted_id: int | None = None
-        self.epoch: int = max(self._election_file.value.leader_epoch, self.log.last_epoch)
-        self.high_watermark: int | None = None
+        self._state, self._leader_id, self._voted_id = UNATTACHED, None, None
+        self._epoch = max(self._election_file.value.leader_epoch, self.log.last_epoch)
+        self._high_watermark: int | None = None
+        self.witness = self.log.witness = RaftWitness(node, self, self._election_file)
         self._timer = Deadline(self.thread, self._on_timer)
         self._random = node.simulation.streams(f"raft {node.node_id}")
         self._listeners: list[ListenerProgress] = []
@@ -177,8 +189,6 @@ class ReplicaCore(Component):
         self.is_voter = self.is_voter_replica(self.node_id, self.own.directory_id)
         self.other_voters = tuple(voter for voter in self.voters if voter != self.node_id)
         self.has_moved = self.membership is not None and self.is_voter and self.own not in self.voter_set
-        #: Whether changes to the log go into the history: only for voters and replicas that can become voters.
-        self._records_log_events = self.is_voter or self.may_join
 
     def _refresh_voters(self) -> None:
         """Update the voter set after an append or a truncation."""
@@ -269,7 +279,6 @@ class ReplicaCore(Component):
         self.voted_id = role.voted_id
         self._timer.clear()
         self._restart_fetching()
-        self._observe_state()
         if was_leader:
             self._leave_leadership()
         if self.may_notify_listeners(role.state):
@@ -367,14 +376,8 @@ class ReplicaCore(Component):
     # --- the high watermark ---------------------------------------------------------------------------------------
 
     def _set_high_watermark(self, high_watermark: int) -> None:
-        """Set and record the high watermark, and pass the newly committed batches to the listeners."""
-        before, self.high_watermark = self.high_watermark, high_watermark
-        if self._records_log_events:
-            synced_end_offset = self.log.file.synced_end_offset
-            value = {"high_watermark": high_watermark, "state": self.state, "synced_end_offset": synced_end_offset}
-            self.node.observe("raft-high-watermark", value=value, leader_epoch=self.epoch)
-        if self.membership is not None and self.state == LEADER:
-            self._observe_committed_voters(max(before or 0, self.log.start_offset), high_watermark)
+        """Set the high watermark, and pass the newly committed batches to the listeners."""
+        self.high_watermark = high_watermark
         max_records = self.config.raft_max_fetch_records
         for progress in self._listeners:
             progress.advance(self.log, high_watermark, max_records)
@@ -395,12 +398,6 @@ class ReplicaCore(Component):
             }
             self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
 
-    def _observe_committed_voters(self, from_offset: int, end_offset: int) -> None:
-        for batch in self.log.read(from_offset, end_offset, end_offset):
-            if isinstance(record := batch.records[-1], VotersRecord):
-                value = {"voters": [list(voter) for voter in record.voters], "offset": batch.end_offset - 1}
-                self.node.observe("raft-voters-committed", value=value, leader_epoch=self.epoch)
-
     def _observe_snapshot(self, snapshot_id: SnapshotId) -> None:
         """Record the content of a stored snapshot, with its voters."""
         snapshot = self.log.snapshots.get(snapshot_id)
@@ -414,38 +411,6 @@ class ReplicaCore(Component):
         if "voters" in source:
             rows["voters in use"], source["voters in use"] = format_voters(self.voter_set), source["voters"]
         self.node.observe("derived-state", value={"what": "metadata log index", "rows": rows, "source": source})
-
-    def _durable_election(self) -> list[int | None]:
-        """Return the epoch and the vote that a power loss would leave. A leader has voted for itself."""
-        election: ElectionState = self._election_file.durable_value
-        if election.leader_epoch < self.log.last_epoch:
-            return [self.log.last_epoch, None]
-        return [election.leader_epoch, self.node_id if election.leader_id == self.node_id else election.voted_id]
-
-    def _observe_state(self) -> None:
-        value = {
-            "state": self.state,
-            "leader": self.leader_id,
-            "voted": self.voted_id,
-            "voter": self.is_voter,
-            "durable": self._durable_election(),
-        }
-        self.node.observe("raft-state", value=value, leader_epoch=self.epoch)
-
-    def _observe_append(self, batches: Sequence[RaftBatch]) -> None:
-        if self._records_log_events:
-            entries = [[batch.base_offset, batch.epoch, batch.digest, len(batch.records)] for batch in batches]
-            value = {"base_offset": batches[0].base_offset, "end_offset": self.log.end_offset, "entries": entries}
-            self.node.observe("raft-append", value=value, leader_epoch=self.epoch)
-
-    def _observe_truncation(self, old_end_offset: int) -> None:
-        if self._records_log_events:
-            value = {
-                "end_offset": self.log.end_offset,
-                "old_end_offset": old_end_offset,
-                "high_watermark": self.high_watermark,
-            }
-            self.node.observe("raft-truncate", value=value, leader_epoch=self.epoch)
 
     def _observe_log_start(self) -> None:
         earliest = self.log.snapshots.earliest_id

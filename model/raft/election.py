@@ -121,7 +121,6 @@ class ElectionRole(ReplicaCore):
         self._enter_durably(role, self._became_candidate, retries)
 
     def _became_candidate(self, retries: int) -> None:
-        self.node.observe("raft-vote-granted", value={"candidate": self.node_id}, leader_epoch=self.epoch)
         self.node.at_point("raft.became-candidate")
         self._ask_for_votes(retries)
 
@@ -220,7 +219,6 @@ class ElectionRole(ReplicaCore):
             self._cast_vote(request, reply)
         else:
             self._answer_vote(reply, None, True)
-            self._observe_vote(request.candidate_id)
 
     def is_up_to_date(self, request: VoteRequest) -> bool:
         """Return whether the candidate's log is at least as up to date as this replica's."""
@@ -253,25 +251,19 @@ class ElectionRole(ReplicaCore):
 
     def _voted(self, candidate_id: int, reply: Reply) -> None:
         role = Role(self.state, self.epoch, None, candidate_id)
-        self._enter(role, self._answer_cast_vote, (candidate_id, reply))
+        self._enter(role, self._answer_cast_vote, (reply,))
 
-    def _answer_cast_vote(self, candidate_id: int, reply: Reply) -> None:
+    def _answer_cast_vote(self, reply: Reply) -> None:
         """Send the vote and restart the election timeout. A Prospective replica restarts its pre-vote."""
         self._answer_vote(reply, None, True)
-        self._observe_vote(candidate_id)
         self.node.at_point("raft.vote-granted")
         if self.state == PROSPECTIVE:
             self._ask_for_votes(self._retries)
         else:
             self._timer.reset(self._random_election_timeout_us())
 
-    def _observe_vote(self, candidate_id: int) -> None:
-        self.node.observe("raft-vote-granted", value={"candidate": candidate_id}, leader_epoch=self.epoch)
-
     def _answer_vote(self, reply: Reply, error: str | None, granted: bool) -> None:
         reply.send(VoteResponse(error, self.leader_id, self.epoch, granted))
-        if granted:
-            self.node.observe_promise("vote", [self.epoch, reply.peer], self._durable_election())
 
     # --- resigning ------------------------------------------------------------------------------------------------
 

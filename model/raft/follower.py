@@ -84,7 +84,7 @@ class FollowerRole(ReplicaCore):
                 config.raft_max_fetch_wait_us,
                 self.own.directory_id,
             )
-            if self._records_log_events:
+            if self.is_voter or self.may_join:
                 self._observe_acknowledgement(request.fetch_offset)
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
@@ -181,9 +181,7 @@ class FollowerRole(ReplicaCore):
         if self.is_truncation_of_committed(end_offset):
             self._fail(f"the log would be cut to {end_offset}, below the high watermark {self.high_watermark}")
             return
-        old_end_offset = self.log.end_offset
         self.log.truncate_to(end_offset)
-        self._observe_truncation(old_end_offset)
         self._refresh_voters()
         self.observe_derived_state()
         self._finish_fetch(None)
@@ -192,7 +190,6 @@ class FollowerRole(ReplicaCore):
         for batch in response.batches:
             if not self._append(batch):
                 return
-        self._observe_append(response.batches)
         self._refresh_voters()
         self.node.at_point("raft.appended")
         if self.must_sync_before_next_fetch():
@@ -298,7 +295,7 @@ class FollowerRole(ReplicaCore):
         self._observe_snapshot(snapshot.snapshot_id)
         self._observe_log_start()
         if old_end_offset > log.end_offset:
-            self._observe_truncation(old_end_offset)
+            self.witness.record_truncation(old_end_offset)
         self._refresh_voters()
         self.observe_derived_state()
         self._finish_fetch(None)

@@ -297,7 +297,6 @@ class LeaderRole(ElectionRole):
             return
         for batch in pending:
             self.log.append(self.node.now_us, batch)
-        self._observe_append(pending)
         self._refresh_voters()
         self.node.at_point("raft.leader-appended")
         self._complete_parked()

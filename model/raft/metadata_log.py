@@ -40,12 +40,14 @@ class MetadataLog:
     snapshots: the durable snapshots.
     voters: the voter sets in the latest snapshot and in the log after it.
     torn_from: the end offset before recovery dropped an incomplete batch, or None.
+    witness: the `RaftWitness` of the replica that has opened it.
     """
 
-    __slots__ = ("_epochs", "_starts", "end_offset", "file", "snapshots", "torn_from", "voters")
+    __slots__ = ("_epochs", "_starts", "end_offset", "file", "snapshots", "torn_from", "voters", "witness")
 
     def __init__(self, disk: Disk) -> None:
         self.file: LogFile[RaftBatch] = disk.log(LOG_FILE)
+        self.witness: Any = None
         self.snapshots = SnapshotStore(disk)
         self.voters = VoterHistory()
         self._epochs: list[int] = []
@@ -157,6 +159,8 @@ class MetadataLog:
             self._starts.append(batch.base_offset)
         self.file.extend(now_us, [batch] * len(batch.records))
         self.end_offset = batch.end_offset
+        if self.witness is not None:
+            self.witness.note_append(batch)
 
     def truncation_offset(self, diverging: EpochEnd) -> int:
         """Return the offset to truncate to, given the leader's diverging epoch (ReplicatedLog.truncateToEndOffset)."""
@@ -168,7 +172,7 @@ class MetadataLog:
 
     def truncate_to(self, end_offset: int) -> None:
         """Drop every batch that ends after `end_offset`. The log start offset does not change."""
-        end_offset = max(end_offset, self.start_offset)
+        end_offset, old_end_offset = max(end_offset, self.start_offset), self.end_offset
         if end_offset < self.end_offset:
             end_offset = max(self.file.entries[end_offset - self.start_offset].base_offset, self.start_offset)
             self.file.truncate_to(end_offset)
@@ -177,6 +181,8 @@ class MetadataLog:
         while self._starts and self._starts[-1] >= end_offset:
             self._starts.pop()
             self._epochs.pop()
+        if self.witness is not None:
+            self.witness.record_truncation(old_end_offset)
 
     def start_at_snapshot(self, snapshot_id: SnapshotId) -> None:
         """Drop the whole log and all earlier snapshots, and continue at the end of this snapshot."""

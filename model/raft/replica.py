@@ -45,7 +45,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         self._parked = {}
         self._on_shut_down: tuple[Callable[..., None], tuple[Any, ...]] | None = None
         self._shutdown_timed_out = False
-        node.handlers[messages.VoteRequest] = self._handle_vote
+        node.handlers[messages.VoteRequest] = partial(self.witness.handle_vote, self._handle_vote)
         node.handlers[messages.BeginQuorumEpochRequest] = self._handle_begin_quorum_epoch
         node.handlers[messages.EndQuorumEpochRequest] = self._handle_end_quorum_epoch
         node.handlers[messages.RaftFetchRequest] = partial(self.thread.run, self._take_fetch_request)
@@ -103,7 +103,7 @@ class RaftReplica(VoterChanges, FollowerRole):
 
     def _begin(self) -> None:
         if self.log.torn_from is not None:
-            self._observe_truncation(self.log.torn_from)
+            self.witness.record_truncation(self.log.torn_from)
         latest = self.latest_snapshot_id
         if self.log.start_offset > (0 if latest is None else latest.end_offset):
             self._fail(f"the log begins at offset {self.log.start_offset}, and no snapshot reaches so far")

@@ -109,7 +109,7 @@ class ChangeNotifications:
             return  # the new session lists them again
         self._seen[parent] = max(self._seen[parent], number)
         found = [outcome.result.value for outcome in outcomes if outcome.result.value is not None]
-        self._read(list(dict.fromkeys(_path_of(data) for data in found)), _nothing)
+        self._read(list(dict.fromkeys(znodes.announced_path(data) for data in found)), _nothing)
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
@@ -162,13 +162,6 @@ def _resource(path: str) -> tuple[str, str]:
 def _number(name: str) -> int:
     """A sequential znode's number."""
     return int(name.rpartition("_")[2])
-
-
-def _path_of(data: Any) -> str:
-    """Return the path of the znode that a notification refers to."""
-    if isinstance(data, znodes.AclChangeZnode):
-        return znodes.acl_path(data.resource_type, data.resource_name)
-    return f"{znodes.CONFIG}/{data.entity_path}"
 
 
 def _nothing() -> None:

@@ -32,7 +32,7 @@ from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
 #: The admin operations that any broker executes by writing to ZooKeeper. The others go to the controller.
-_ANY_BROKER_OPERATIONS = ("alter-config", "alter-client", "create-acl", "delete-acl")
+ANY_BROKER_OPERATIONS = ("alter-config", "alter-client", "create-acl", "delete-acl")
 
 
 class ZkBrokerServer(KafkaApis):
@@ -151,7 +151,7 @@ class ZkBrokerServer(KafkaApis):
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
         """Execute an admin request, or forward it to the controller's broker."""
-        if request.operation in _ANY_BROKER_OPERATIONS:
+        if request.operation in ANY_BROKER_OPERATIONS:
             self._admin.execute(request.operation, request.arguments, _Answer(callback, context))
         else:
             self._admin_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)

@@ -39,6 +39,7 @@ from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvent
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zk_controller.topic_events import TopicEvents
+from fencepost.model.zk_controller.witness import ZkControllerWitness
 
 #: The znodes that only an active controller watches.
 _WATCHED_WHILE_ACTIVE = (f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
@@ -67,6 +68,7 @@ class ZkController:
         self.failovers = 0
         watch = None if uses_alter_partition(config) else self._on_reassigned_state
         self.parts = parts = ControllerParts(node, config, client, composer, self._on_answer, watch)
+        self._witness = ZkControllerWitness(parts)
         self.brokers = composer(BrokerEvents)(parts)
         self._log_directories = LogDirectoryEvents(parts, self.brokers)
         self._late = composer(LateRequests)()
@@ -135,7 +137,9 @@ class ZkController:
         if self._late.is_late_proposal(request, reply):
             reply.reject()
         else:
-            self.parts.events.put(self.isrs.on_alter_partition, request, reply, failed=failed)
+            self.parts.events.put(
+                self._witness.handle_proposal, self.isrs.on_alter_partition, request, reply, failed=failed
+            )
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
         failed = partial(_answer_error, reply.send, AllocateProducerIdsResponse)
@@ -328,7 +332,7 @@ class ZkController:
 
     def _resign(self) -> None:
         """Drop all state, watch handlers and channels (onControllerResignation)."""
-        parts, epoch = self.parts, self.parts.context.epoch
+        parts = self.parts
         for path in (znodes.BROKER_IDS, znodes.TOPICS, znodes.DELETE_TOPICS, znodes.ISR_CHANGES, znodes.LOG_DIR_EVENTS):
             self._client.child_handlers.pop(path, None)
         for path in list(self._client.change_handlers):
@@ -337,8 +341,6 @@ class ZkController:
         self.elections.stop_balance()
         parts.channels.shut_down()
         parts.context.reset()
-        if epoch:
-            self._node.observe("controller-renounced", value={"reverted_to": -1}, controller_epoch=epoch)
 
 
 def uses_alter_partition(config: KafkaConfig) -> bool:

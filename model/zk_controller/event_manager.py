@@ -49,6 +49,7 @@ class ControllerEventManager:
     """The event queue.
 
     on_moved: the step that runs after a ControllerMovedError.
+    after_step: lets the witness look at the controller.
     delay_us: the extra delay before each event, which the nemesis sets to simulate a slow thread.
     """
 
@@ -62,6 +63,7 @@ class ControllerEventManager:
         self._event: ControllerEvent | None = None
         self._scheduled = self._blocked = self._running = False
         self.on_moved: Callable[[], None] | None = None
+        self.after_step: Callable[[], None] | None = None
         self.delay_us = 0
 
     @property
@@ -138,6 +140,8 @@ class ControllerEventManager:
                 self._abandon(last)
             if self._node.incarnation != self._incarnation:
                 return
+            if self.after_step is not None:
+                self.after_step()
             while self._plan:
                 self._stack.append(self._plan.pop())
         self._running = False

@@ -162,7 +162,6 @@ class IsrEvents(Component):
         after: LeaderAndIsr,
         reply: Reply,
     ) -> None:
-        self._observe(request, partition, before, None, before is after)
         reply.send(AlterPartitionResponse(None, after.leader, after.leader_epoch, after.isr, after.partition_epoch))
         self._parts.node.at_point("controller.alter-partition")
 
@@ -174,39 +173,7 @@ class IsrEvents(Component):
         error: str,
         reply: Reply,
     ) -> None:
-        if self._parts.is_active:
-            self._observe(request, partition, current, error)
         reply.send(AlterPartitionResponse(error))
-
-    def _observe(
-        self,
-        request: AlterPartitionRequest,
-        partition: TopicPartition | None,
-        current: LeaderAndIsr | None,
-        error: str | None,
-        unchanged: bool = False,
-    ) -> None:
-        name = request.topic_id if partition is None else partition[0]
-        value = {
-            "topic_id": request.topic_id,
-            "broker": request.broker_id,
-            "isr": [member for member, _ in request.new_isr],
-            "broker_epochs": [epoch for _, epoch in request.new_isr],
-        }
-        if unchanged:
-            value["unchanged"] = True
-        self._parts.node.observe(
-            "alter-partition",
-            key=f"{name}-{request.partition}",
-            value=value,
-            error=error,
-            leader_epoch=request.leader_epoch,
-            partition_epoch=request.partition_epoch,
-            broker_epoch=request.broker_epoch,
-            current_leader_epoch=-1 if current is None else current.leader_epoch,
-            current_partition_epoch=-1 if current is None else current.partition_epoch,
-            current_broker_epoch=self._context.live_brokers.get(request.broker_id, -1),
-        )
 
     # --- producer ids ------------------------------------------------------------------------------------------------
 

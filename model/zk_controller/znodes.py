@@ -187,3 +187,10 @@ def config_path(resource_type: str, resource_name: str) -> str:
 def acl_path(resource_type: str, resource_name: str) -> str:
     """/kafka-acl/<resource type>/<name>."""
     return f"{ACLS}/{resource_type}/{resource_name}"
+
+
+def announced_path(data: AclChangeZnode | ConfigChangeZnode) -> str:
+    """Return the path of the znode that a notification refers to."""
+    if isinstance(data, AclChangeZnode):
+        return acl_path(data.resource_type, data.resource_name)
+    return f"{CONFIG}/{data.entity_path}"

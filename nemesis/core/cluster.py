@@ -25,6 +25,9 @@ class Recorder(Protocol):
     def events(self) -> Sequence[Any]:
         """The history so far."""
 
+    def last_action(self, node: int, time_us: int) -> str:
+        """Return the name of the last event if the node has observed it in this instant, or else ""."""
+
     def fault(self, time_us: int, f: str, node: int | None, value: Any, error: str | None = None) -> None:
         """Record a fault. `error` is the reason why it was skipped."""
 

@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.histories.event import OBSERVE
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT_NEW, is_general
 from fencepost.nemesis.core.faults import Trigger
@@ -143,8 +142,7 @@ class Triggers:
         now_us = self._cluster.now_us
         last_us, last_sender, previous = wait.last_sent
         if last_us != now_us or last_sender != sender:
-            event = self._cluster.recorder.events[-1]
-            previous = event.f if event.time_us == now_us and event.node == sender and event.type == OBSERVE else ""
+            previous = self._cluster.recorder.last_action(sender, now_us)
         message = socket.message
         wait.last_sent = now_us, sender, message
         if (previous, message) in wait.kinds or not (self._can_be_hit(sender) and self._can_be_hit(receiver)):

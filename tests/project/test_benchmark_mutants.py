@@ -118,7 +118,7 @@ def test_outcomes_are_kept_apart() -> None:
     # A mutant that hangs is UNKNOWN too, but whether it does depends on the machine's speed.
     [crash] = (one for one in code.mutants() if (one.function, one.before) == ("next_batch", "keys is None"))
     expected = {
-        drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
+        drops["append_as_leader", "self._append(batch)"]: Outcome.CAUGHT,
         crash: Outcome.UNKNOWN,
         drops[
             "complete_waiting",

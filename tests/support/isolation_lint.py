@@ -21,6 +21,7 @@ WORLD = (
     "model/cluster/epoch_witness.py",
     "model/cluster/initial_topics/",
     "model/cluster/kraft_cluster.py",
+    "model/cluster/request_witness.py",
     "model/cluster/simulated_cluster.py",
     "model/cluster/write_witness.py",
     "model/cluster/zk_cluster.py",
@@ -34,6 +35,7 @@ WORLD = (
     "model/procedures/migration_steps.py",
     "model/procedures/operator.py",
     "model/procedures/requests.py",
+    "model/raft/witness.py",
 )
 #: `wake` and `is_idle` belong to the idle long polls, which stand for messages.
 NETWORK = ("request", "open", "disconnect", "wake", "is_idle")

@@ -68,6 +68,19 @@ def _every_second(kind: str, role: str) -> list[dict[str, Any]]:
 
 
 MISTAKES = [
+    Mistake(
+        "MetadataChangeRequested",
+        Edit(
+            "controller.cluster_control:ClusterControl.allocate_producer_ids",
+            "AllocateProducerIdsResponse(None,",
+            "AllocateProducerIdsResponse(errors.STALE_BROKER_EPOCH,",
+        ),
+        Edit(
+            "zk_controller.isr_events:IsrEvents._on_block_written",
+            "AllocateProducerIdsResponse(None,",
+            "AllocateProducerIdsResponse(errors.STALE_BROKER_EPOCH,",
+        ),
+    ),
     # --- a single controller ---
     Mistake(
         "ElectionSafety SingleLeader VoteOncePerEpoch",

@@ -132,7 +132,7 @@ class CapturedReply(Reply):
 
     __slots__ = ("responses",)
     peer, opened_us = 0, 1 << 62  # one connection, which is newer than any epoch
-    correlation = -1
+    connection, correlation = None, -1
 
     def __init__(self) -> None:
         self.responses: list[Any] = []

@@ -1,16 +1,16 @@
 """Decides whether a ZooKeeper-mode broker may have missed the change of a setting or an ACL.
 
 *MetadataMatchesRecords.* Kafka writes a setting or an ACL to its znode, and then creates a notification. If the writer
-dies between the two, running brokers never learn of the change. So a difference in a resource whose change was
-indeterminate is counted as `not-observed`, until the broker restarts or a later change of the resource is acknowledged.
-So is one whose request is still open, because the writer can also stall between the two, and a dual write
-whose batch ZooKeeper has refused half-way.
+dies between the two, running brokers never learn of the change. So a difference is counted as `not-observed` if
+ZooKeeper has committed no notification for that znode since, and the change was never reported as complete: its request
+is open or indeterminate, or ZooKeeper has refused a dual write half-way. That ends when the broker restarts.
 """
 
 from itertools import takewhile
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
+from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 
@@ -47,8 +47,8 @@ class Notifications:
             if any(_resource_of(change.name) == event.key for change in written):
                 self._last[event.key] = _Acknowledged(invocation, event)
 
-    def unannounced_change(self, row: str, due_us: int) -> Event | None:
-        """Return the last change of a row, if its notification may not have been written before this time."""
+    def unfinished_change(self, row: str, due_us: int) -> Event | None:
+        """Return the last change of a row, if no client was told before this time that it has been announced."""
         change = next((change.event for change in reversed(self._replay.changes) if change.name == row), None)
         if change is None:
             return None
@@ -72,6 +72,13 @@ class Notifications:
         if not isinstance(asked, ev.AlterConfig | ev.AlterBrokerConfig) or change.index > request.completion.index:
             return False
         return row.endswith(f"/{asked.name}") and self._replay.rows.get(row) == asked.value_
+
+
+def is_announced(timeline: Timeline, row: str, change: Event, due_us: int) -> bool:
+    """Whether ZooKeeper has committed a notification for a row's znode after this change, and before this time."""
+    table, kind, name, *rest = row.split("/")
+    path = f"/kafka-acl/{'/'.join(rest[1:])}" if table == "acl" else f"/config/{kind}s/{name or '<default>'}"
+    return any(path in one.announces and one.time_us < due_us for one in timeline.later(change.index, ev.ZkCommitted))
 
 
 def _resource_of(row: str) -> str | None:

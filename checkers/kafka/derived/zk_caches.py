@@ -23,7 +23,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.broker_caches import BROKER_CACHE
 from fencepost.checkers.kafka.derived.metadata import METADATA
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
-from fencepost.checkers.kafka.derived.notifications import Notifications
+from fencepost.checkers.kafka.derived.notifications import Notifications, is_announced
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED, POSTPONED
@@ -197,8 +197,8 @@ class ZkCaches(RowChecker):
 
     def _may_have_missed(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
-        change = self._notifications.unannounced_change(row, due_us) or self._broken_dual_write(row)
-        if change is None:
+        change = self._notifications.unfinished_change(row, due_us) or self._broken_dual_write(row)
+        if change is None or is_announced(self.state.timeline, row, change, due_us):
             return False
         # A broker that starts may read from a ZooKeeper server that lags, until the ensemble drops that server.
         lag_us = self.header.recovery_us.get("quorum", 0)

@@ -169,7 +169,7 @@ class OperationReader(Reader):
         return False
 
     def _why_unread(self, key: str) -> Absence | None:
-        if any(read.key == key for _, read in self.finals):
+        if not self.header.repeats_final_reads and any(read.key == key for _, read in self.finals):
             return Absence(Count.NOT_READ, AFTER_FINAL_READ)
         reason = why_records_unread(self.header, self.state, key)
         return None if reason is None else Absence(Count.NOT_READ, reason)

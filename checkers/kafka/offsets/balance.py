@@ -132,7 +132,7 @@ class CommitBalance:
             claim.count(Count.EXPIRED)
 
     def _why_unread(self, commit: _Commit, partition: str) -> Reason | None:
-        if (commit.group, partition) in self._compared:
+        if not self._header.repeats_final_reads and (commit.group, partition) in self._compared:
             return AFTER_FINAL_READ
         return why_offset_unread(self._header, self._state, commit.group, partition) or self._why_blocked(commit.group)
 

@@ -5,7 +5,8 @@ partition whose offset has expired. `state.exchanges` has the requests: those st
 an event, and the one that was just `answered`.
 
 *CommitAppendedAsSent.* Example: a coordinator drops the member id of a transaction's commit, and so accepts it from a
-member that it has removed. A commit of which some offsets were refused is counted as not checked.
+member that it has removed. The offsets are those of the records in its log. Each such record needs a request
+that is waiting, and that does not get a definite refusal.
 
 *OffsetKeptForRetention.* The retention counts from the commit, or from when a classic group became empty. A commit may
 have its own. Example: a new coordinator forgets when the group became empty, and counts from its last commit.
@@ -13,6 +14,7 @@ have its own. Example: a new coordinator forgets when the group became empty, an
 
 from types import MappingProxyType
 from typing import NamedTuple
+from urllib.parse import unquote
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
@@ -20,12 +22,14 @@ from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.text.durations import seconds
 
 AS_SENT = Rule(
@@ -67,8 +71,9 @@ class CommitRequests(ExchangeChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: The indexes of the open requests that were appended.
-        self._appended: set[int] = set()
+        #: The index of an open request -> the appends that can be its own. That of an append -> such requests.
+        self._appended: dict[int, list[ev.OffsetsAccepted]] = {}
+        self._requested: dict[int, set[int]] = {}
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str, str | None], list[_Commit]] = {}
         #: (coordinator, group) -> the earliest event with which it can have become empty; None while it has members
@@ -87,28 +92,52 @@ class CommitRequests(ExchangeChecker):
 
     @handles()
     def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
-        for one in self.state.exchanges.waiting(ev.GroupRequest, event.node, event.key):
-            if (one.member, one.generation, one.offsets) == (event.member, event.generation, event.offsets):
-                self._appended.add(one.index)
+        waiting = self.state.exchanges.waiting(ev.GroupRequest, event.node, event.key)
+        requests = self._requested[event.index] = {one.index for one in waiting if _asks_for(one, event)}
+        for index in sorted(requests):
+            self._appended.setdefault(index, []).append(event)
+        if self.header.is_witnessed and event.store == ev.KAFKA:
+            self.compared(AS_SENT)
+            if not requests:
+                self.report_coordinator(
+                    AS_SENT, f"appended {_words(event)}, but no request had asked for that", event, *waiting[-1:]
+                )
         request = self.state.exchanges.handled_at(ev.GroupRequest, event)
         retention_us = None if request is None else request.retention_us
         for partition, offset in (event.record_offsets or {}).items():
             entry = entry_at(self.state.ledger.named.get(event.partition), event.node, offset)
             self._commits.setdefault((event.key, partition), []).append(_Commit(event, entry, retention_us))
+            wanted = f"{event.key}/{partition}={event.offsets[partition]}("
+            if self.header.is_witnessed and not (entry and unquote(entry.record).startswith(wanted)):
+                self.report_coordinator(
+                    AS_SENT, f"accepted {_words(event)}, but its log has {entry or 'no such record'}", event
+                )
 
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
-        if request.offsets or response.partial:
-            self.compared(AS_SENT)
-        if response.partial:
+        if not request.offsets:
+            return
+        self.compared(AS_SENT)
+        appends = self._appended.pop(request.index, [])
+        if response.partial and not self.header.is_witnessed:
             self.withdraw(AS_SENT, NOT_OBSERVED)
-        elif request.offsets and response.error is None and request.index not in self._appended:
-            did = (
-                f"acknowledged the commit of {dict(request.offsets)} by {request.member or 'no member'} in generation "
-                f"{request.generation}, but had appended no such commit"
-            )
+            return
+        refused = response.refused or ()
+        is_by_topic = request.api == "commit"
+        granted = {
+            name for name in request.offsets if (split_partition(name)[0] if is_by_topic else name) not in refused
+        }
+        if is_definite_refusal(response):
+            granted.clear()
+        if response.error is None and not granted <= {name for one in appends for name in one.offsets}:
+            did = f"acknowledged {_words(request)}, but had appended no such commit"
             self.report_coordinator(AS_SENT, did, response, request)
+        for append in appends:
+            if not granted.issuperset(append.offsets):
+                self._requested[append.index].remove(request.index)
+                if self.header.is_witnessed and not self._requested[append.index]:
+                    self.report_coordinator(AS_SENT, f"refused {_words(append)}, but had appended it", response, append)
 
     # --- expiry ---------------------------------------------------------------------------------------------------
 
@@ -179,3 +208,13 @@ class CommitRequests(ExchangeChecker):
         if (expiry.node, expiry.key) in self._emptied:
             since = self._emptied[expiry.node, expiry.key] or commit.event
         return since.time_us + self.header.timing["offsets_retention_us"], since
+
+
+def _asks_for(request: ev.GroupRequest, append: ev.OffsetsAccepted) -> bool:
+    is_same = (request.member, request.generation) == (append.member, append.generation)
+    return is_same and append.offsets.items() <= (request.offsets or {}).items()
+
+
+def _words(commit: ev.GroupRequest | ev.OffsetsAccepted) -> str:
+    member = commit.member or "no member"
+    return f"the commit of {dict(commit.offsets or {})} by {member} in generation {commit.generation}"

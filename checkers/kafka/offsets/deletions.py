@@ -17,7 +17,8 @@ that accepted the commit, later dropped a replica of the deleted topic, and coul
 broker that has joined a migration. The last two cases are counted as not checked.
 
 *DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
-topic. An unanswered attempt explains one later tombstone of each offset. The deletion of a topic explains only the
+topic, and was not refused.
+An unanswered attempt explains one later tombstone of each offset. The deletion of a topic explains only the
 tombstones of offsets that were committed before the news reached this coordinator. `CommittedOffsetReadable` finds
 offsets that vanish without a tombstone.
 """
@@ -40,7 +41,7 @@ from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
@@ -131,6 +132,8 @@ class OffsetDeletions(BaseChecker):
         self._requests: dict[str, list[OffsetOperation]] = {}
         #: group -> those that have ended, each with its number of unanswered attempts
         self._unanswered: dict[str, list[tuple[OffsetOperation, int]]] = {}
+        #: Each tombstone that only open requests explain, with the processes of those that have not failed.
+        self._unconfirmed: list[tuple[ev.OffsetDeleted, set[int]]] = []
         self._late_tombstones = LateEffects()
         #: (partition of __consumer_offsets, coordinator epoch) -> the index of its last load
         self._loads: dict[tuple[str, int], int] = {}
@@ -179,8 +182,27 @@ class OffsetDeletions(BaseChecker):
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
             return self._may_follow_deletion(event)
-        if any(deletes(invocation, event.of) for invocation in self._requests.get(event.key, ())):
+        if processes := {one.process for one in self._requests.get(event.key, ()) if deletes(one, event.of)}:
+            self._unconfirmed.append((event, processes))
             return True
+        return self._is_late_effect(event)
+
+    @handles(*COMPLETIONS)
+    def _check_refusal(self, answer: ev.DeleteOffsets | ev.DeleteGroup) -> None:
+        """Report the tombstones of a request that has failed, unless another one can have asked for them."""
+        for tombstone, processes in [one for one in self._unconfirmed if answer.process in one[1]]:
+            processes.remove(answer.process)
+            if answer.type != FAIL:
+                processes.clear()
+            elif not processes and self.header.is_witnessed and not self._is_late_effect(tombstone):
+                message = (
+                    f"At {seconds(answer.time_us)} the {answer.f} of group {answer.key} failed with {answer.error}, "
+                    f"but coordinator {tombstone.node} had written its tombstone"
+                )
+                self.report(REQUESTED, message, answer, (tombstone.index,))
+        self._unconfirmed = [one for one in self._unconfirmed if one[1]]
+
+    def _is_late_effect(self, event: ev.OffsetDeleted) -> bool:
         ended = self._unanswered.get(event.key, ())
         unanswered = [Unanswered(invocation.index, left) for invocation, left in ended if deletes(invocation, event.of)]
         return self._late_tombstones.explain(unanswered, event.of, event.time_us) is not None

@@ -9,7 +9,7 @@ Examples of violations:
   another batch at that offset (KAFKA-10527). The rule also requires that epochs never decrease along a log.
 - MajorityReachedHighWatermark: voter 2 fetches past its synced offset, so leader 1 commits offset 7. Voter 2 loses
   power, and only one of three voters has offset 7 (KAFKA-10533). The majority is that of the leader's current voter
-  set.
+  set, and how far each voter has synced is read from its disk.
 - LeaderCompleteness: leader 1 commits offset 7 in epoch 3. Voter 2 lacks offset 7 and wins epoch 4.
 - ConsistentCommittedData: leader 1 commits a batch of an earlier epoch before any batch of its own (Raft 5.4.2,
   KAFKA-12619). Leader 3 replaces that batch.
@@ -374,10 +374,19 @@ class RaftLogRules(BaseChecker):
 
     def _check_majority(self, event: ev.RaftHighWatermark, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
-        synced = event.synced_end_offset
-        unsynced = synced is not None and synced < commit.end and commit.node in holders
-        if unsynced:
-            holders.remove(commit.node)
+        # An older history shows only how far the leader itself has synced.
+        synced = dict(event.synced) if self.header.is_witnessed else {commit.node: event.synced_end_offset}
+        unsynced = ""
+        for voter, end in synced.items():
+            if (
+                end is not None
+                and end < commit.end
+                and voter in holders
+                and self._ledger.log(voter).snapshot_end < commit.end
+            ):
+                holders.remove(voter)
+                whose = "its own log" if voter == commit.node else f"the log of voter {voter}"
+                unsynced += f", with {whose} synced only to {end}"
         if len(holders) > len(commit.voters) // 2:
             return
         self._require_majority(
@@ -387,7 +396,7 @@ class RaftLogRules(BaseChecker):
             commit.voters,
             (last.event,),
             f"At {seconds(event.time_us)} leader {commit.node} of epoch {commit.epoch} moved its high watermark to "
-            f"{commit.end}" + (f", with its own log synced only to {synced}" if unsynced else ""),
+            f"{commit.end}{unsynced}",
         )
 
     def _require_majority(

@@ -5,14 +5,21 @@ Both follow from what other nodes have observed. No figure of the answering serv
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple, TypeVar
 
-from fencepost.checkers.kafka.registers.committed import Version
+from fencepost.checkers.kafka.registers.committed import Entry, Kind, Version
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, SettingRequest, resource_of
+from fencepost.checkers.kafka.registers.refusals import ServerAttempts
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.timeline import Timeline
-from fencepost.checkers.state.znode_writes import is_answered, read_offsets
+from fencepost.checkers.state.znode_writes import (
+    has_failed_on_topic,
+    has_unanswered_topic_write,
+    is_answered,
+    read_offsets,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.header import Header
@@ -88,6 +95,39 @@ class RequestPaths:
         number = own + resends + (1 if has_steps and self._header.zookeepers else 0)
         return Attempts(number, NOW if resends and completion.may_act_later else until)
 
+    @cached_property
+    def _received(self) -> ServerAttempts:
+        return ServerAttempts(self._timeline)
+
+    def may_have_created(self, request: Request, entry: Entry, version: Version) -> bool:
+        """Whether what the servers have read and answered allows that an attempt of the request made this version.
+
+        Their refusals count even if the client has timed out. Ask only when the history has ended.
+        """
+        invocation, timeline = request.invocation, self._timeline
+        if not self._header.is_witnessed or version.event is None:
+            return True
+        is_of_setting = isinstance(invocation, ev.CreateTopic) and entry.kind == Kind.SETTING
+        if is_of_setting and self.is_on_zookeeper(version):
+            # A creation replaces the settings after it has found the name free, and before it takes the name.
+            topic = str(invocation.key)
+            if not has_failed_on_topic(timeline, "Exists", topic, range(invocation.index, version.index)):
+                return False
+            if has_failed_on_topic(timeline, "Create", topic, range(version.index, NOW)):
+                return True
+        operation, names = _as_received(invocation)
+        attempts = [
+            attempt
+            for attempt in self._received.of(operation, version.index)
+            if attempt.request.index > invocation.index and attempt.request.key in names
+        ]
+        if not attempts or any(self._received.may_have_written(attempt, version.event) for attempt in attempts):
+            return True
+        # A partition gets its first record some time after the write that has added it to its topic's znode.
+        return isinstance(invocation, ev.CreateTopic | ev.CreatePartitions) and any(
+            has_unanswered_topic_write(timeline, invocation.key, range(one.request.index, one.end)) for one in attempts
+        )
+
     @staticmethod
     def _is_growth(request: Request) -> bool:
         """Whether it was refused because the partitions exist, which a broker's first attempt may have created."""
@@ -116,9 +156,7 @@ class RequestPaths:
 
     def _forwards(self, kind: type[_Forward], request: Request, until: int) -> Iterator[_Forward]:
         invocation = request.invocation
-        is_of_config = isinstance(invocation, SettingRequest) and not isinstance(invocation, ev.AlterClient)
-        operation = ev.AlterConfig.F if is_of_config else invocation.f
-        names = None, resource_of(invocation).partition(":")[2]
+        operation, names = _as_received(invocation)
         meanwhile = takewhile(lambda event: event.index < until, self._timeline.later(invocation.index, kind))
         return (event for event in meanwhile if event.operation == operation and event.key in names)
 
@@ -149,3 +187,9 @@ class RequestPaths:
                 break
             first = commit.index
         return first
+
+
+def _as_received(invocation: ChangeRequest) -> tuple[str, tuple[str | None, ...]]:
+    """Return the name of a client's operation in the servers' events, and the keys that these can have."""
+    is_of_config = isinstance(invocation, SettingRequest) and not isinstance(invocation, ev.AlterClient)
+    return ev.AlterConfig.F if is_of_config else invocation.f, (None, resource_of(invocation).partition(":")[2])

@@ -1,20 +1,11 @@
 """The changes of entries that the cluster makes without a request. Any other change needs one."""
 
 from fencepost.checkers.kafka.registers.committed import Assignment, Entry, Kind, Registers, Version
-from fencepost.checkers.kafka.registers.defaults import configured_counts
+from fencepost.checkers.kafka.registers.defaults import configured_counts, is_internal_setting, replication_factors
+from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import is_cleaned_up
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
-from fencepost.histories.tiered_storage import OF_METADATA_TOPIC, REMOTE_METADATA_TOPIC
 from fencepost.histories.vocabulary import MetadataApplied
-
-#: Each internal topic, and the setting for its number of partitions.
-_INTERNAL_TOPICS = {
-    OFFSETS_TOPIC: "offsets.topic.num.partitions",
-    TRANSACTIONS_TOPIC: "transaction.state.log.num.partitions",
-    SHARE_TOPIC: "share.coordinator.state.topic.num.partitions",
-    REMOTE_METADATA_TOPIC: f"{OF_METADATA_TOPIC}.num.partitions",
-}
 
 
 class Duties:
@@ -30,7 +21,7 @@ class Duties:
         """Return the duty that explains a new version, or None if it needs a request."""
         topic = self._registers.topic_of(entry) or ""
         is_removal = version.value is None
-        if topic in _INTERNAL_TOPICS and not is_removal and self._is_of_creation(topic, entry, version, on_zookeeper):
+        if topic in INTERNAL_TOPICS and not is_removal and self._is_of_creation(topic, entry, version, on_zookeeper):
             return "internal topic"
         match entry.kind:
             case Kind.ASSIGNMENT if version.before and version.value == Assignment(version.before.target):
@@ -51,10 +42,16 @@ class Duties:
 
     def _is_of_creation(self, topic: str, entry: Entry, version: Version, on_zookeeper: bool) -> bool:
         if entry.kind == Kind.ASSIGNMENT and version.before is None:
-            counts = configured_counts(self._state.timeline, _INTERNAL_TOPICS[topic])
-            return not counts or int(entry.name) < max(counts)
+            counts = configured_counts(self._state.timeline, f"{INTERNAL_TOPICS[topic]}.num.partitions")
+            factors = replication_factors(self._state.timeline, topic)
+            return (not counts or int(entry.name) < max(counts)) and (
+                not factors or len(version.value.origin) in factors
+            )
         if entry.kind != Kind.SETTING:
             return version.before is None
+        timeline = self._state.timeline
+        if timeline.header.is_witnessed and not is_internal_setting(timeline, topic, entry.name, version.value):
+            return False
         # In ZooKeeper, a broker that loses the race to create the topic still writes its settings.
         first = self._registers.versions(entry)[1]
         return version.is_of_new_topic or (on_zookeeper and first.is_of_new_topic and first.value == version.value)

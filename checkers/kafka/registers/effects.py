@@ -36,14 +36,20 @@ class Effects:
 
     is_on_zookeeper: whether a version was committed in ZooKeeper.
     default_counts: the servers' values of `num.partitions`; empty if they are not known.
+    default_factors: the same for a topic's replication factor.
     """
 
     def __init__(
-        self, registers: Registers, is_on_zookeeper: Callable[[Version], bool], default_counts: Sequence[int]
+        self,
+        registers: Registers,
+        is_on_zookeeper: Callable[[Version], bool],
+        default_counts: Sequence[int],
+        default_factors: Callable[[str], Sequence[int]],
     ) -> None:
         self._registers = registers
         self._is_on_zookeeper = is_on_zookeeper
         self._default_counts = default_counts
+        self._default_factors = default_factors
 
     def of(self, request: ChangeRequest, success: ChangeRequest | None) -> Iterator[Effect]:
         """Yield the effects of one attempt. success: its successful response, if any."""
@@ -119,7 +125,8 @@ class Effects:
             return len(version.value.origin) in self._factors_of_older(entry, request.index)
         if request.assignments:
             return _has_target(tuple(request.assignments[int(entry.name)]), version)
-        return request.replication_factor in (-1, len(version.value.replicas))
+        factors = self._default_factors(request.key) if request.replication_factor < 0 else [request.replication_factor]
+        return not factors or len(version.value.replicas) in factors
 
     def _factors_of_older(self, entry: Entry, start: int) -> Iterator[int]:
         """Yield the replication factors that the partitions below this one have had from the event `start` on.

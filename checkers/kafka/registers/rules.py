@@ -1,6 +1,6 @@
 """The rules about the entries of the metadata that clients read and write."""
 
-from fencepost.checkers.core.rule import WITH_QUORUM, Layer, Rule
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 
 LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
@@ -11,7 +11,7 @@ LINEARIZABLE = Rule(
 )
 ACKNOWLEDGED = Rule(
     "AcknowledgedMetadataWrite",
-    "An acknowledged change of a topic, assignment, setting, quota, credential, ACL or voter is committed.",
+    "An acknowledged change of the metadata is committed as the response says.",
     "manual",
     layer=Layer.METADATA,
 )
@@ -32,5 +32,12 @@ MONOTONIC = Rule(
     "A broker never gives a client older metadata than it gave that client before, even after a restart.",
     "KIP-631",
     modes=WITH_QUORUM,
+    layer=Layer.METADATA,
+)
+CAUSED = Rule(
+    "MetadataChangeRequested",
+    "Each committed record and znode follows from a request that was not refused, or from a listed duty.",
+    "KIP-497, KIP-584, KIP-631",
+    kind=MECHANISM,
     layer=Layer.METADATA,
 )

@@ -7,7 +7,8 @@ voters and registrations. Example: the deletion of an ACL is acknowledged, and t
 can take effect at any later time. A broker adds an attempt when it forwards a request again, or misses ZooKeeper's
 response. There is a violation only if no assignment of changes to attempts exists when the run has ended.
 
-*MetadataWritesLinearizable.* These duties need no request: creating internal topics, completing a reassignment,
+*MetadataWritesLinearizable.* These duties need no request: creating internal topics as configured,
+completing a reassignment,
 removing a deleted topic's settings, registering brokers, writing the initial voters, and a migration's handover or
 rollback. In ZooKeeper, a registration also ends with its session, and an unfinished deletion can remove the next topic
 of that name.
@@ -25,6 +26,7 @@ before the response. The broker may then have waited for the leaders of another 
 
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
+from functools import partial
 from operator import attrgetter
 from types import MappingProxyType
 
@@ -35,7 +37,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.registers.attempts import Attempts, Request, RequestPaths
 from fencepost.checkers.kafka.registers.committed import Entry, Kind, Registers, Version
-from fencepost.checkers.kafka.registers.defaults import configured_counts
+from fencepost.checkers.kafka.registers.defaults import configured_counts, replication_factors
 from fencepost.checkers.kafka.registers.duties import Duties
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, Effect, Effects
 from fencepost.checkers.kafka.registers.model import EntryModel, State, Write
@@ -138,7 +140,9 @@ class MetadataEntries(SearchingChecker):
     def _check_log(self, period: range) -> None:
         # Earlier releases have not recorded all arguments of an application's requests.
         defaults = configured_counts(self.state.timeline, "num.partitions") if self._paths.has_answers else []
-        effects = Effects(self._registers, self._paths.is_on_zookeeper, defaults)
+        effects = Effects(
+            self._registers, self._paths.is_on_zookeeper, defaults, partial(replication_factors, self.state.timeline)
+        )
         writes: dict[Entry, list[Operation]] = {entry: [] for entry in self._registers}
         for request in self._requests.values():
             if request.success:
@@ -176,11 +180,12 @@ class MetadataEntries(SearchingChecker):
         """Return an indeterminate operation for each attempt that can have changed the entry."""
         invocation = request.invocation
         until = NOW if effect.is_deferred and attempts.number != 0 else attempts.until
-        creates = list(filter(effect.creates, self._between(effect.entry, invocation.index, until)[1:]))
+        fitting = list(filter(effect.creates, self._between(effect.entry, invocation.index, until)[1:]))
+        creates = [version for version in fitting if self._paths.may_have_created(request, effect.entry, version)]
         number = len(creates)
         if attempts.number is not None and attempts.number < number:
             number = min(number, attempts.number + self._paths.rewrites(creates[:-1]))
-        if number and until == NOW:
+        if number and until == NOW and len(creates) == len(fitting):
             # The search never needs to tell equal operations apart. It keeps each after its invocation anyway.
             creates = list(filter(effect.creates, self._registers.versions(effect.entry)[1:]))
         write = Write(effect.value, _numbers(creates))

@@ -6,7 +6,7 @@ discarded the last copy.
 
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import CommitOffsets, LogAppend, Produce
-from fencepost.model.broker.partition_core import LEADER, record_id
+from fencepost.model.broker.replica_witness import LEADER, record_id
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.kernel.disk import LogFile
 from fencepost.model.protocol.records import RecordBatch

@@ -279,6 +279,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         fired_faults=sorted(cluster.fired_faults),
         gaps=list(dict.fromkeys(cluster.gaps)),
         recovery_checked=cluster.recovery_checked,
+        repeats_final_reads=True,
     )
     whole = with_claims(whole.updated(forced_in_header(spec.schedule)).updated(header))
     return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)

@@ -23,8 +23,10 @@ from fencepost.nemesis.kinds import KINDS
 CONTEXT, UNUSUAL, CONTRARY = 0, 2, 5
 #: The traffic inside quorums, and other observations that come hundreds of times a second without changing a role.
 _RAFT_TRAFFIC = ("raft-append", "raft-fetch", "raft-high-watermark")
-#: The requests to coordinators, heartbeats included. Other observations say what a coordinator decided.
-EXCHANGES = frozenset(("group-request", "group-response", "txn-request", "txn-response"))
+#: The requests to coordinators and controllers, heartbeats included. Other observations say what they decided.
+EXCHANGES = frozenset(
+    ("group-request", "group-response", "txn-request", "txn-response", "controller-request", "controller-response")
+)
 TRAFFIC = EXCHANGES | {
     *_RAFT_TRAFFIC,
     "zk-append",

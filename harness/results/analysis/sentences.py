@@ -18,7 +18,7 @@ from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
-from fencepost.model.broker.partition_core import record_names
+from fencepost.model.broker.replica_witness import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.records import Record, RecordBatch
 
@@ -152,6 +152,8 @@ _SENTENCES = {
     "group-member-removed": "{who} removed the member {member} from group {key} ({why})",
     "group-member-expired": "{who} saw the {timer} timeout of the member {member} of group {key} expire",
     "group-heartbeats": "{who} began or ceased its heartbeats as the member {member} of group {key}",
+    "controller-request": "{who} received a request ({api}) from node {from}",
+    "controller-response": "{who} answered a request to change metadata",
     "group-request": "{who} received a request ({api}) for group {key}",
     "group-response": "{who} answered a request for group {key}",
     "member-epoch-sent": "{who} sent the member {member} of group {key} its assignment in epoch {member_epoch}",

@@ -16,7 +16,7 @@ from fencepost.harness.simulation.execution.recovered import outstanding_work
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
-from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
 from fencepost.model.kernel.change_messages import PluginRequest, PluginResponse
 from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
@@ -97,11 +97,11 @@ class _Trace:
             self.crash = drive(self.execution, self.execution.cluster.now_us + step_us)
 
     def _note(self, point: str, node: int, peer: int | None, socket: Any) -> None:
-        now_us, events = self.execution.cluster.now_us, self.execution.recorder.events
-        is_fresh = events and (events[-1].time_us, events[-1].node, events[-1].type) == (now_us, node, OBSERVE)
+        now_us = self.execution.cluster.now_us
+        action = self.execution.recorder.last_action(node, now_us)
         message = point if socket is None else socket.message
         carried = "" if socket is None or socket.item is None else self._carried(node, peer, *socket.item)
-        self._occurrences.append(_Occurrence(now_us, node, peer, message, events[-1].f if is_fresh else "", carried))
+        self._occurrences.append(_Occurrence(now_us, node, peer, message, action, carried))
 
     def _carried(self, sender: int, receiver: int | None, number: int, message: object) -> str:
         if isinstance(message, PluginRequest):

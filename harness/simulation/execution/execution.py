@@ -15,6 +15,7 @@ from functools import partial
 from typing import Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.execution.plugin_use import (
     PluginTargets,
     check_plugins,
@@ -150,6 +151,8 @@ class Execution:
         self._ends_early = config.kafka.takes_shortcuts
         #: How often the clients have been given the time for their final reads. Late ones get it again.
         self._final_rounds = 1
+        #: When the last repetition of outdated reads must have ended.
+        self._further_end_us = 0
         #: The longest gap between two operations that are moved forward after an early recovery.
         self._pause_us = config.client.session_timeout_us // 3
         self.recorder = Recorder()
@@ -283,15 +286,40 @@ class Execution:
         cluster, reads_us = self.cluster, self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
             elapsed_us = cluster.now_us - self._final_us
-            is_round_over = elapsed_us == self._final_rounds * reads_us
+            is_round_over = elapsed_us == self._final_rounds * reads_us and not self._further_end_us
             if is_round_over and self._final_rounds < FINAL_ROUNDS and self._skip_to_final_reads():
                 self._final_rounds += 1
-            end_us = self._final_us + self._final_rounds * reads_us
+            end_us = max(self._final_us + self._final_rounds * reads_us, self._further_end_us)
             since_check_us = elapsed_us % _END_CHECK_US
             if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
-                self._finish()
+                if not self._read_again(reads_us):
+                    self._finish()
             else:
                 cluster.run_until(min(cluster.now_us + _END_CHECK_US - since_check_us, end_us, time_us))
+
+    def _read_again(self, reads_us: int) -> bool:
+        """Repeat the final reads that began too early, and give them this time. Return False if there is none."""
+        clients, now_us = self.cluster.clients, self.cluster.now_us
+        operations = (
+            operation | Op(client=client.index)
+            for client in clients
+            for operation in client.started
+            if operation.f in FINAL_READS
+        )
+        reads = outdated_reads(operations, self.recorder.events)
+        running = [client for client in clients if client.running and not client.paused]
+        if not reads or not running or now_us + reads_us > self.phases.latest_us:
+            return False
+        self._further_end_us = now_us + reads_us
+        # A client whose time is over drops its other operations, but its open one must end before the reads begin.
+        is_busy = not all(client.idle for client in running)
+        for client in running:
+            client.has_finished = True
+            client.reload([operation for operation in client.remaining if operation.f in FINAL_READS])
+        for read in () if is_busy else reads:
+            reader = next((client for client in running if client.index == read.client), running[0])
+            reader.do(read | Op(at_us=now_us))
+        return True
 
     def _skip_to_final_reads(self) -> bool:
         """Drop the operations before the final reads of clients that are late. Return whether there is such a client.
@@ -407,6 +435,7 @@ class Execution:
             refused_faults=[],
             fired_faults=[],
             begun_operations={},
+            repeats_final_reads=True,
         )
         for part in (
             self.cluster.header(),
@@ -416,6 +445,8 @@ class Execution:
             header.update(part)
         if spec.procedure is not None:
             header.update(procedure_in_header(spec, header))
+        if spec.assignments:
+            header.assignments = {topic: list(map(list, rows)) for topic, rows in spec.assignments.items()}
         if spec.user_rules:
             header.user_rules = [rule.to_data() for rule in spec.user_rules]
         return header

@@ -16,6 +16,8 @@ from fencepost.model.kernel.simulation import Latencies
 _SHORTENED = Latencies(retransmission_us=20_000, dirty_expire_us=3_000_000)
 #: A client may first have to end a transaction, of which each step can wait for a whole timeout.
 FINAL_ROUNDS = 5
+#: After those: for the last open operation, for the reads that it has outdated, and for a commit that was under way.
+_FURTHER_ROUNDS = 3
 _SHAPE = Shape()
 _LATENCIES = {"campaign": _SHORTENED, SHORTENED: _SHORTENED}
 
@@ -122,7 +124,7 @@ class Phases:
     @property
     def latest_us(self) -> int:
         """The latest end of the run. A late client gets the time for the final reads again, a few times."""
-        return self.final_us + FINAL_ROUNDS * (self.end_us - self.final_us)
+        return self.final_us + (FINAL_ROUNDS + _FURTHER_ROUNDS) * (self.end_us - self.final_us)
 
 
 def phases(mode: Mode, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:

@@ -20,6 +20,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
 from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
 from fencepost.model.broker.groups.consumer_records import ConsumerKey
+from fencepost.model.broker.groups.offset_witness import WitnessedLog
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
 from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -48,9 +49,9 @@ class GroupLoader(Component):
     def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
         self._node = node
         self._config = config
-        self._log = log
         self._image = image
         self._shards: dict[int, GroupPartition] = {}
+        self._log = WitnessedLog(node, log, self._shards)
         #: For each partition: the newest coordinator epoch that was handled, and the newest that was announced.
         self._epochs: dict[int, int] = {}
         self._announced: dict[int, int] = {}

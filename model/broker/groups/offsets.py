@@ -24,7 +24,6 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.consumer_group import CONSUMER
 from fencepost.model.protocol.group import (
     OffsetCommitRequest,
     OffsetCommitResponse,
@@ -138,6 +137,7 @@ class GroupOffsets(GroupLoader):
                     now_us,
                     expire_us,
                     request.metadata.get(partition, ""),
+                    request.instance_id,
                 ),
             )
             for partition, offset, leader_epoch in request.offsets
@@ -153,7 +153,6 @@ class GroupOffsets(GroupLoader):
         write = self.append(shard, records)
         if not write.refused:
             self._take_offsets(shard, write, records)
-            self.observe_commit("offset-commit-accepted", shard, group, request, write)
             self._node.at_point("coordinator.commit-appended")
         write.then(self._answer_commit, shard, shard.epoch, write, reply)
 
@@ -163,32 +162,6 @@ class GroupOffsets(GroupLoader):
             if isinstance(key, OffsetKey):
                 shard.take_offset(write.base_offset + index, key, value if isinstance(value, OffsetValue) else None)
         shard.settle(shard.high_watermark)
-
-    def observe_commit(
-        self, f: str, shard: GroupPartition, group: AnyGroup, request: OffsetCommitRequest, write: Write, **more: object
-    ) -> None:
-        """Record the observation `f` for an appended commit, with `more` in its value."""
-        instance = request.instance_id
-        value = {
-            "member": request.member_id,
-            "instance": instance,
-            "current_member_of_instance": None if instance is None else group.static_members.get(instance),
-            "offsets": {partition_name(partition): offset for partition, offset, _ in request.offsets},
-            "record_offsets": {
-                partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)
-            },
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-            **more,
-            **({"protocol": CONSUMER} if isinstance(group, ConsumerGroup) else {}),
-        }
-        self._node.observe(
-            f,
-            key=request.group,
-            value=value,
-            generation=request.generation,
-            current_generation=group.generation_of(request.member_id),
-            coordinator_epoch=shard.epoch,
-        )
 
     @staticmethod
     def _answer_commit(error: str | None, shard: GroupPartition, epoch: int, write: Write, reply: Reply) -> None:

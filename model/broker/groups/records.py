@@ -42,6 +42,7 @@ class OffsetValue(NamedTuple):
     commit_us: int
     expire_us: int | None = None
     metadata: str = ""
+    instance_id: str | None = None
 
     def __str__(self) -> str:
         return f"{self.offset}({self.member_id or 'no member'} g{self.generation} at {self.commit_us})"

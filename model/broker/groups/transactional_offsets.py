@@ -105,14 +105,6 @@ class TransactionalOffsets(GroupDeletion):
         if not write.refused:
             for record_offset, (key, value) in enumerate(records, write.base_offset):
                 self._take_pending(shard, record_offset, request.producer_id, key, value)
-            self.observe_commit(
-                "txn-offsets-accepted",
-                shard,
-                shard.group(request.group),
-                commit,
-                write,
-                producer=[request.producer_id, request.producer_epoch],
-            )
             self._node.at_point("transaction.offsets-appended")
         write.then(then, *args)
 

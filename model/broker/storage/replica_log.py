@@ -12,6 +12,7 @@ and the batches below it no longer count for the size of their segment.
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import chain
+from typing import Any
 
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.producer_state import ProducerState
@@ -33,6 +34,7 @@ class ReplicaLog:
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
     compacted_end: the end of the last compaction since the log was opened, truncated or reset.
     fetch_request: a follower's request for what follows this log. Every change of the log drops it.
+    witness: the `ReplicaWitness` of the partition that has opened it.
     """
 
     __slots__ = (
@@ -54,11 +56,14 @@ class ReplicaLog:
         "remote_end_offset",
         "start_offset",
         "transactions",
+        "witness",
     )
+    end_offset: int
 
     def __init__(self, node: Node, name: str) -> None:
         self._node = node
         self.name = name
+        self.witness: Any = None
         file = node.disk.log(name, BatchFile)
         assert isinstance(file, BatchFile)
         self._file = file
@@ -119,6 +124,8 @@ class ReplicaLog:
 
     def append(self, batch: RecordBatch) -> None:
         """Append one batch, and add its epoch to the cache if the epoch has changed."""
+        if self.witness is not None:
+            self.witness.note_append(batch, self.end_offset)
         if batch.leader_epoch != self.latest_epoch:
             self.assign_epoch(batch.leader_epoch, batch.base_offset)
         self._file.append(self._node.now_us, batch)
@@ -185,7 +192,9 @@ class ReplicaLog:
         A gap that compaction has left below `end_offset` stays a part of the log (LocalLog.truncateTo). An empty batch
         marks its end.
         """
-        file = self._file
+        if self.witness is not None:
+            self.witness.catch_up()
+        file, old_end_offset = self._file, self.end_offset
         first_removed = (
             file.entries[file.index_of(end_offset)] if file.start_offset < end_offset < file.end_offset else None
         )
@@ -195,6 +204,8 @@ class ReplicaLog:
             file.append(self._node.now_us, RecordBatch(gap_end - 1, gap_end, epoch, (), 1, is_thinned=True))
         if end_offset < self.end_offset:
             self._replay()
+            if self.witness is not None:
+                self.witness.record_truncation(old_end_offset)
         else:
             self._measure_active_segment()  # an empty one is gone
         while self.epochs and self.epochs[-1][1] >= self.end_offset:

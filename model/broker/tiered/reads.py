@@ -12,7 +12,7 @@ from functools import partial
 
 from fencepost.histories.tiered_storage import SegmentState
 from fencepost.model.broker.partition import Partition
-from fencepost.model.broker.partition_core import record_names
+from fencepost.model.broker.replica_witness import record_names
 from fencepost.model.broker.tiered.remote_log import RemoteLog, shared_end
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch

@@ -45,7 +45,7 @@ class AutoCommit:
 
     def commit_if_due(self) -> None:
         """Begin a commit if the interval is over and the last such commit has ended."""
-        if self._client.now_us >= self._due_us and not self._is_running:
+        if self._client.now_us >= self._due_us and not self._is_running and not self._client.has_finished:
             self._is_running = True
             self.restart_interval()
             self.commit("interval", 0, self._on_interval_commit)

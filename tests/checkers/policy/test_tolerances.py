@@ -67,6 +67,7 @@ def last_replica(bug):
 def last_known_leader(bug):
     history = Cluster(properties={"eligible.leader.replicas.enable": "true"})
     history.dies(1, lost_from=1)
+    history.dies(3, lost_from=1)
     history.commit(history.change((), -1, last_known_elr=[1]))
     history.register(1)
     history.commit(history.change((1,), 1, last_known_elr=[]))

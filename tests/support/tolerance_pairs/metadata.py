@@ -290,3 +290,16 @@ def groups_on_a_failed_broker(is_wrong):
     history.follows(1, 2, 1)
     history.add(FAULT, "heal", value={"outside": [3 if is_wrong else 1]})
     return ends_without_log(history, checker="unfinished-work")
+
+
+@pair(causes.QUORUM_WIPED, "MetadataChangeRequested")
+def change_on_forgotten_metadata(is_wrong):
+    """Outside: a voter that was not wiped continues its log."""
+    history = WrittenHistory(observations=list(OBSERVATIONS), asked=["wiped-disk"])
+    old = [0, "TopicRecord", {"name": "a", "topic_id": "t"}]
+    new = [int(is_wrong), "ProducerIdsRecord", {"broker_id": 11, "next_producer_id": 1000}]
+    for epoch, record in enumerate([old, new]):
+        value = {"end_offset": record[0] + 1, "digest": str(epoch), "role": "controller", "records": [record]}
+        history.observe("metadata-applied", 1 if is_wrong else 1 + epoch, value, leader_epoch=epoch)
+        history.lose_power(2, "__cluster_metadata-0", from_offset=0, wiped=True)
+    return checked(history.header, history.recorder.events, "requested-records")

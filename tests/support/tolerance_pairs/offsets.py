@@ -176,7 +176,7 @@ def deletion_on_a_migrating_broker(is_wrong):
 @pair(causes.NOT_OBSERVED, "CommitAppendedAsSent")
 def partly_refused_commit(is_wrong):
     """Nothing is appended. Outside: the response accepts all offsets."""
-    history = Group()
+    history = Group(observations=[name for name in OBSERVATIONS if name != "controller-request"])
     request = {"request": 1, "api": "commit", "member": "", "instance": None, "offsets": {KEY: 5}}
     history.observe("group-request", 1, "g", request)
     history.observe("group-response", 1, "g", {"request": 1, "partial": not is_wrong})

@@ -236,3 +236,18 @@ def unclean_election_on_real_brokers(is_wrong):
 def loss_that_the_user_allows(is_wrong):
     """Outside: `--allow` names another topic."""
     return [Run().produce("a", state=None).check(allow=["losses:other" if is_wrong else "losses:out"])]
+
+
+@pair(causes.LAST_KNOWN_LEADER, "LeaderCompleteness")
+def as_many_unclean_shutdowns_as_the_minimum(is_wrong):
+    """Outside: the second broker has shut down cleanly, so it had to stay eligible."""
+    history = Cluster(properties={"eligible.leader.replicas.enable": "true"})
+    history.observe("broker-state", 2, None, {"state": "RUNNING", "incarnation_id": "a"}, broker_epoch=1)
+    history.observe("node-stopped", 2, None, {"how": "shutdown" if is_wrong else "kill"})
+    history.dies(1, lost_from=1)
+    history.commit(history.change((), -1, last_known_elr=[1]))
+    history.register(2)
+    history.register(1)
+    history.commit(history.change((1,), 1, last_known_elr=[]))
+    history.leads(1, 2, (1,))
+    return checked(history.header, history.events, "committed-records")

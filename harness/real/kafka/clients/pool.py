@@ -33,8 +33,10 @@ from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
+from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.clients import Operations, generate_workload, sent_as_configured
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
@@ -171,7 +173,9 @@ class KafkaClients:
         self._afterwards = afterwards
         self._procedure = procedure
         self._times = work.times
-        self._clock = cluster.clock
+        self._clock, self._recorder = cluster.clock, cluster.recorder
+        self._ending = threading.Lock()
+        self._last_events: list[Event] = []
         self._healed_us: int | None = None
         self._stopping = threading.Event()
         self._gate = FinalReadGate(cluster, self._stopping)
@@ -246,6 +250,18 @@ class KafkaClients:
         while min(self._arrived) < self._arrived[number] and not self._stopping.is_set():
             self._stopping.wait(_BARRIER_POLL_S)
 
+    def _read_again(self, number: int, operations: Operations) -> None:
+        """Wait until all clients have finished, and repeat those of this client's final reads that began too early."""
+        self._arrived[number] = sys.maxsize - 1
+        self._await_others(number)
+        self._applications[number].run_all(outdated_reads(operations, self._events_at_end()))
+
+    def _events_at_end(self) -> list[Event]:
+        """Return the history from before any repeated read, so that all clients decide alike."""
+        with self._ending:
+            self._last_events = self._last_events or list(self._recorder.events)
+            return self._last_events
+
     def _run_client(self, number: int) -> None:
         operations = self._operations[number]
         try:
@@ -259,6 +275,7 @@ class KafkaClients:
                     if is_final_read(operation):
                         self._gate.wait(operation.at_us)
                     application.run_all([operation])
+                self._read_again(number, operations)
         except Exception as failure:
             self._failures[number] = failure
         finally:

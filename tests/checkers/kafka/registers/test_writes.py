@@ -151,7 +151,8 @@ def test_a_reassignment_is_undone_only_on_request(is_cancelled, broken):
 @pytest.mark.parametrize(("name", "broken"), [("__consumer_offsets", set()), ("__other", {INVENTED})])
 def test_only_an_internal_topic_is_created_without_a_request(name, broken):
     history = Cluster()
-    history.commits(topic(name, "u"), setting("topic", name), partition("u"))
+    compacted = "ConfigRecord", setting("topic", name, "compact")[1] | {"name": "cleanup.policy"}
+    history.commits(topic(name, "u"), compacted, partition("u"))
     assert history.broken() == broken
     history.commits(setting("topic", name, "8"))
     assert history.broken() == {INVENTED}

@@ -421,8 +421,9 @@ def test_eligible_leader_replicas_do_not_excuse_the_last_replica() -> None:
 def test_a_loss_on_the_last_known_leader_is_expected(
     eligible: tuple[int, ...], returning: tuple[int, ...], excused: bool
 ) -> None:
-    """With eligible leader replicas: only the last leader is left, and it lost a record in a disk fault."""
+    """With eligible leader replicas: only the last leader is left, and two brokers lost a record in disk faults."""
     history = committed(properties={"eligible.leader.replicas.enable": "true"})
+    history.dies(2, lost_from=1)
     history.dies(1, lost_from=1)
     history.commit(
         history.unfence(1, fenced=True),

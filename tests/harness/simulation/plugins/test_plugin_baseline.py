@@ -48,7 +48,7 @@ def test_a_change_and_its_baseline_take_no_shortcuts() -> None:
 
 def test_a_private_override_counts_if_it_changes_the_history() -> None:
     result = run_with(
-        "class Mine(Partition):\n def observe_isr(self, why): super().observe_isr(why); super().observe_isr(why)"
+        "class Mine(Partition):\n def on_isr_committed(self): self.observe_derived_state(); super().on_isr_committed()"
     )
     assert (result.verdict, result.header.history_changed_by) == ("valid", ["Mine"])
 

@@ -1,0 +1,148 @@
+"""Finds the request or the duty behind each change of a partition's ISR or leader.
+
+*MetadataChangeRequested.* A replica joins an ISR on its leader's proposal for that partition epoch, or as the new
+leader. It leaves on a proposal, through a reassignment, a deletion or an unclean election, or because its broker is
+lost: fenced, unregistered, restarted, shutting down, or with a failed log directory. A ZooKeeper-mode controller learns
+of a loss late, so that counts until the broker has registered again and accepted an update.
+
+*MetadataChangeRequested.* A leader is replaced for the same reasons, on a request for an election, or by the preferred
+replica if automatic balancing is on. A plugin may prefer any replica.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import takewhile
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.registers.refusals import Attempt, ServerAttempts
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, split_partition, topic_of
+
+_BALANCING = "auto.leader.rebalance.enable"
+
+
+class Change(NamedTuple):
+    """A committed change of a partition. lost: the members of its ISR that were lost at that moment."""
+
+    event: ev.MetadataApplied
+    partition: str
+    before: PartitionMetadata
+    after: PartitionMetadata
+    lost: frozenset[int]
+
+
+class PartitionChanges:
+    """Explains the changes of a history that has ended.
+
+    outages: by broker, the indexes of the events at which it lost its registration or a log directory.
+    """
+
+    def __init__(self, state: SharedState, attempts: ServerAttempts, outages: dict[int, list[int]]) -> None:
+        self._state, self._timeline, self._attempts, self._outages = state, state.timeline, attempts, outages
+        self._proposals: dict[tuple[str, str, int], list[Attempt]] = defaultdict(list)
+        for attempt in attempts.of("alter-partition"):
+            request = attempt.request
+            self._proposals[request.topic_id, str(request.partition), request.partition_epoch].append(attempt)
+
+    def unexplained(self, change: Change) -> Iterator[str]:
+        """Yield a predicate for each part of the change that nothing explains."""
+        before, after, key = change.before, change.after, key_of(change.partition)
+        if after.leader != NO_LEADER and after.leader not in before.isr and after.isr == (after.leader,):
+            return  # ElectionIsClean checks it.
+        if not self._is_proposed(change):
+            for member in after.isr:
+                if member not in before.isr and member != after.leader:
+                    yield f"added broker {member} to the ISR of {key}"
+            for member in before.isr:
+                if member not in after.isr and not self._must_leave(change, member):
+                    yield f"removed broker {member} from the ISR of {key}"
+        if before.leader not in (NO_LEADER, after.leader) and not (
+            self._must_leave(change, before.leader) or self._is_election_due(change)
+        ):
+            yield f"replaced broker {before.leader} as the leader of {key}"
+
+    def _is_proposed(self, change: Change) -> bool:
+        before, after, key = change.before, change.after, key_of(change.partition)
+        # A proposal that completes a reassignment also drops the replicas that this removes.
+        dropped, isr = set(before.replicas).difference(after.replicas), set(after.isr)
+        attempts = self._proposals.get((after.topic_id, split_partition(key)[1], before.partition_epoch), ())
+        if earlier := [one for one in attempts if one.request.index < change.event.index]:
+            fitting = (one for one in earlier if set(one.request.isr) - dropped == isr)
+            return any(self._attempts.may_have_written(one, change.event) for one in fitting)
+        # Before AlterPartition (KIP-497), a leader writes its proposal to ZooKeeper itself.
+        return (
+            self._is_on_zookeeper(change)
+            and after.leader_epoch == before.leader_epoch
+            and any(
+                one.partition_epoch == before.partition_epoch and set(one.isr) == isr
+                for one in self._timeline.earlier(change.event.index, ev.IsrProposed, key=key)
+            )
+        )
+
+    def _is_on_zookeeper(self, change: Change) -> bool:
+        return change.event.node in self._timeline.header.zookeepers
+
+    def _must_leave(self, change: Change, member: int) -> bool:
+        if member in change.lost or member not in change.after.replicas:
+            return True
+        if not self._is_on_zookeeper(change):
+            return self._is_lost_in_later_batch(change, member)
+        # These take several writes, and the ISR's comes first.
+        if member in change.before.removing or (member in change.before.adding and self._asked(change, ev.Reassign.F)):
+            return True
+        topic = topic_of(change.partition)
+        deletions = (one for one in self._attempts.of(ev.DeleteTopic.F, change.event.index) if one.request.key == topic)
+        return any(not one.is_refused for one in deletions) or self._was_lost(change, member)
+
+    def _is_lost_in_later_batch(self, change: Change, member: int) -> bool:
+        """Whether the broker's own record did not fit into this batch. The next one may never be committed."""
+        if not is_full_batch(self._timeline.header, change.event):
+            return False
+        place = change.event.end_offset, change.event.leader_epoch
+        writes = self._timeline.all(ev.MetadataWrite)
+        moments = [(one.node, one.time_us) for one in writes if (one.end_offset, one.controller_epoch) == place]
+        records = (record for one in writes if (one.node, one.time_us) in moments for record in one.records)
+        return any(fields.get("broker_id") == member for _, fields in records)
+
+    def _was_lost(self, change: Change, broker: int) -> bool:
+        """Whether a ZooKeeper-mode controller can have learned of a loss of the broker since it joined this ISR."""
+        now, view = change.event.index, self._state.metadata
+        shutdowns = (one for one in self._attempts.of("controlled-shutdown", now) if not one.is_refused)
+        starts = [
+            *self._outages.get(broker, ()),
+            *(one.request.index for one in shutdowns if one.request.from_ == broker),
+        ]
+        start = max((index for index in starts if index <= now), default=None)
+        if start is None:
+            return False
+        back = next((index for index, brokers in view.registered.items() if index > start and broker in brokers), NOW)
+        known = next(iter(self._timeline.later(back, ev.UpdateAccepted, node=broker)), None)
+        earlier = (one for one in reversed(view.states[change.partition]) if one[0] < now)
+        joined = min((index for index, _ in takewhile(lambda one: broker in one[1].isr, earlier)), default=-1)
+        return known is None or known.index > joined
+
+    def _is_election_due(self, change: Change) -> bool:
+        header = self._timeline.header
+        if change.after.leader not in (change.after.replicas if header.plugins else change.after.replicas[:1]):
+            return False
+        own = (event.properties.get(_BALANCING) for event in self._timeline.all(ev.NodeConfigured))
+        is_automatic = str(header.properties.get(_BALANCING, "true")).lower() == "true" or "true" in own
+        return is_automatic or self._asked(change, ev.ElectLeader.F)
+
+    def _asked(self, change: Change, api: str) -> bool:
+        key, now = key_of(change.partition), change.event.index
+        return any(
+            f"{one.request.key}-{one.request.partition}" == key
+            and now < one.end
+            and self._attempts.may_have_written(one, change.event)
+            for one in self._attempts.of(api, now)
+        )
+
+
+def is_full_batch(header: Header, batch: ev.MetadataApplied) -> bool:
+    """Whether a KRaft controller may have written the rest of its decision in a further batch."""
+    return len(batch.records) >= int(header.properties.get("fencepost.controller.max.records.per.batch", 10_000))
