@@ -76,7 +76,7 @@ KAFKA_VERSION = Option(
     "--kafka-version",
     Text("VERSION"),
     "The Kafka release to simulate: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
-    "4.0 or 4.1; on ZooKeeper 3.9",
+    "4.0 or 4.4; on ZooKeeper 3.9",
 )
 QUORUM = (
     Option("--controllers", IntRange(1, 3), "Number of KRaft controllers, 1 to 7.", "3"),
@@ -401,7 +401,7 @@ def typed_command() -> str:
 #: What `run`, `campaign` and `advise` have in common.
 SIMULATED_CLUSTER = (
     MODE.here("`migration` moves it from ZooKeeper to KRaft during the run.", "the schedule's, or kraft"),
-    KAFKA_VERSION.here(unset="your files'; else 4.0 or 4.1, and on ZooKeeper 3.9"),
+    KAFKA_VERSION.here(unset="your files'; else 4.0 or 4.4, and on ZooKeeper 3.9"),
     *(servers.here(unset="3; 4 or 5 in some seeds that choose the brokers") for servers in QUORUM[:2]),
     *QUORUM[2:],
     BROKERS.here(unset="3 to 6, chosen by the seed; 3 with a schedule or any option that describes the cluster"),

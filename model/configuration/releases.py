@@ -140,6 +140,7 @@ _4_3 = replace(_4_2, name="4.3", metadata_version=30, defaults={_ELR: "true"})
 _4_4 = replace(_4_3, name="4.4", metadata_version=33, features={**_4_3.features, SHARE_FEATURE: Levels(2, 2)})
 
 TABLE = {release.name: release for release in (_3_9, _4_0, _4_1, _4_2, _4_3, _4_4)}
+NEWEST = _4_4
 #: By mode, the release that real clients meet unless the user names one.
 FOR_REAL_CLIENTS = {"kraft": _4_1, "zk": _3_9}
 

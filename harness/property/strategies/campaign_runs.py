@@ -102,7 +102,7 @@ def _cluster_of(settings: ClusterSettings, seed: int) -> RunSpec:
         workload_kind=marked.workload_kind if "workload" in settings.given else "",
     )
     if settings.given.isdisjoint(_SETTINGS):
-        varied = with_generated_cluster(replace(spec, draws_cluster=True))
+        varied = with_generated_cluster(replace(spec, draws_cluster=True), keeps_release=True)
         if replace(varied.shape, **sizes) == varied.shape:
             return varied
     return spec

@@ -58,7 +58,14 @@ from fencepost.harness.simulation.spec.spec import (
 from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    GROUP_PROTOCOLS,
+    KAFKA_VERSION,
+    RELEASE_OF_MODE,
+    TRANSACTION_VERSION,
+)
+from fencepost.model.configuration.releases import NEWEST
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -124,16 +131,28 @@ _MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit
 
 
 def release_of(spec: RunSpec) -> str:
-    """Return the Kafka release that the run models: the named one, that of its mode, or 4.1 for its seed or a bug."""
+    """Return the Kafka release that the run models, or the two between which its seed has yet to choose.
+
+    If it names none, that is the release of its mode, or 4.1 with the eligible leader replicas of a bug or a seed.
+    """
     if spec.release is not None:
         return spec.release.name
-    if _ELR_SETTING in kafka_config_with(spec.bugs, spec.mode, {}):
-        return "4.1"
-    if spec.flaws is not None:  # all seeds have the same flaws
-        return RELEASE_OF_MODE[spec.mode]
-    if spec.draws_cluster and spec.mode == "kraft":
-        return "4.0 or 4.1"
-    return "4.1" if spec.sources.get(_ELR_SETTING) == GENERATED else RELEASE_OF_MODE[spec.mode]
+    by_seed = spec.flaws is None and spec.sources.get(_ELR_SETTING) == GENERATED  # all seeds have the same flaws
+    older = (
+        "4.1" if by_seed or _ELR_SETTING in kafka_config_with(spec.bugs, spec.mode, {}) else RELEASE_OF_MODE[spec.mode]
+    )
+    return f"{older} or {NEWEST.name}" if spec.draws_cluster and _may_choose_release(spec) else older
+
+
+def _may_choose_release(spec: RunSpec) -> bool:
+    """Return whether the release is open. Flaws and the steps of a procedure belong to one release."""
+    return spec.mode == "kraft" and spec.release is None and spec.flaws is None and spec.procedure is None
+
+
+def _chooses_newest(seed: int) -> bool:
+    """Return True for one seed of each pair, and for those with a feature that 4.0 does not have on."""
+    is_needed = not {Feature.ELIGIBLE_LEADERS, Feature.SHARE_GROUPS}.isdisjoint(features_of("kraft", seed))
+    return is_needed or seed.bit_count() % 2 == 0  # no period, so it meets each sequence of faults
 
 
 def given_producer_properties(spec: RunSpec) -> dict[str, str]:
@@ -141,8 +160,11 @@ def given_producer_properties(spec: RunSpec) -> dict[str, str]:
     return {name: value for name, value in spec.producer_properties.items() if spec.sources.get(name) != GENERATED}
 
 
-def with_generated_cluster(spec: RunSpec) -> RunSpec:
-    """Return the spec with the cluster of its seed, if `draws_cluster` is set and nothing else fixes the cluster."""
+def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpec:
+    """Return the spec with the cluster of its seed, if `draws_cluster` is set and nothing else fixes the cluster.
+
+    keeps_release: the seed does not choose the newest release.
+    """
     # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
@@ -159,6 +181,8 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
         shape = replace(shape, racks=tuple(_RACKS[place % len(_RACKS)] for place in range(brokers)))
     if Feature.OFFSETS_IN_ZOOKEEPER in features and not _has_own_consumers(spec):
         spec = replace(spec, consumer_config=dict(_OFFSETS_IN_ZOOKEEPER))
+    if not keeps_release and _may_choose_release(spec) and _chooses_newest(spec.seed):
+        spec = replace(spec.with_release(NEWEST.name), sources={KAFKA_VERSION: GENERATED})
     needed = kafka_config_with(spec.bugs, spec.mode, {})
     if spec.release is not None:
         # A named release decides about eligible leader replicas, so the seed must not.
@@ -249,13 +273,14 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     tests_coordinators = uses_transactions(spec) or configures_groups
     if tests_coordinators and _BALANCES not in needed and Stream(spec.seed, "balance").chance(1, 2):
         servers[_BALANCES] = "false"  # a coordinator that moves back loads again, which repairs what was stuck
+    release = [KAFKA_VERSION] if spec.sources.get(KAFKA_VERSION) == GENERATED else []
     return replace(
         spec,
         properties=servers | spec.properties,
         consumer_properties=consumers | spec.consumer_properties,
         producer_properties=producers | spec.producer_properties,
         zookeeper_properties=ensemble,
-        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED),
+        sources=dict.fromkeys((*release, *servers, *consumers, *producers, *ensemble), GENERATED),
     )
 
 

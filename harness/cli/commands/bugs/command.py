@@ -157,7 +157,7 @@ class HuntOptions(VerdictOptions):
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
 @shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
 @shared.KAFKA_VERSION.here(
-    "Bugs that need a mode or feature missing from that release are skipped.", "4.0 or 4.1; on ZooKeeper 3.9"
+    "Bugs that need a mode or feature missing from that release are skipped.", "4.0 or 4.4; on ZooKeeper 3.9"
 )
 @Option("--time-limit --budget budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
 @shared.RUNS.here("If none finds the bug, give up.", "no limit")
