@@ -26,7 +26,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.harness.real.java.distributions import java_command, kafka_artifacts
+from fencepost.harness.java.distributions import java_command, kafka_artifacts
 
 CLIENTS = ("confluent-kafka", "kafka-python", "java", "kafkajs")
 _SCENARIOS = ("crash-after-commit", "zombie", "outage")

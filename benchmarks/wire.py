@@ -21,7 +21,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from fencepost.harness.real.java.distributions import java_command, kafka_class_path
+from fencepost.harness.java.distributions import java_command, kafka_class_path
 from fencepost.histories.errors import InputError
 
 _KAFKA, _TOPIC = "4.4.0", "bench"

@@ -34,7 +34,7 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/fencepost
-          key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/real/java/**', 'harness/cli/commands/real/kafka.py') }}
+          key: jars-${{ hashFiles('.ci/fetch-zookeeper', 'harness/java/**', 'harness/cli/commands/real/kafka.py') }}
       - name: Allow the network namespaces of real brokers
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run

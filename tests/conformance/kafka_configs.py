@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from fencepost.harness.real.java.distributions import java_command, kafka_artifacts
+from fencepost.harness.java.distributions import java_command, kafka_artifacts
 
 #: A modelled release, as the table names it -> the version whose jars are read.
 RELEASES = {"3.9": "3.9.1", "4.0": "4.0.0", "4.1": "4.1.0", "4.2": "4.2.0", "4.3": "4.3.1", "4.4": "4.4.0"}

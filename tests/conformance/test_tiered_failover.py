@@ -8,7 +8,7 @@ from real_side.processes import Processes
 from tiered_failover import PROPERTIES, check_failover, start_after_failover
 from wire_messages import request_frame, response_data
 
-from fencepost.harness.real.java.distributions import java_command, kafka_class_path, with_local_store
+from fencepost.harness.java.distributions import java_command, kafka_class_path, with_local_store
 from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.harness.real.kafka.managed.local_store import store_settings
 

@@ -18,7 +18,7 @@ from sequences.settings import jars_or_skip
 from wire_cluster import assert_valid
 from wire_exchanges import VERSION
 
-from fencepost.harness.real.java.distributions import java_command
+from fencepost.harness.java.distributions import java_command
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import Topic, wire_spec
 

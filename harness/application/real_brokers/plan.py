@@ -15,7 +15,7 @@ from fencepost.harness.application.real_brokers.servers import RealServers
 from fencepost.harness.application.real_brokers.stand_ins import why_needs_model
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import RunCase, Time
-from fencepost.harness.real.java.class_paths import release_of
+from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, ClassVar, NamedTuple
 
+from fencepost.harness.java.distributions import java_command
 from fencepost.harness.real.hosts.host import Host, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
-from fencepost.harness.real.java.distributions import java_command
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.zookeeper.session import Credentials, end_session

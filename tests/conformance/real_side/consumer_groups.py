@@ -11,7 +11,7 @@ from typing import Any
 from steps.consumer_group import TOPICS
 from steps.controller import CreateTopic
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.protocol import consumer_group, group

@@ -19,7 +19,7 @@ from steps.controller import (
 )
 from steps.metadata_state import MetadataState
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.administrator import (

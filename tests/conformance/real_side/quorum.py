@@ -25,7 +25,7 @@ from steps.quorum import (
     leader_and_epoch,
 )
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.controller import METADATA_TOPIC_ID, PROPERTIES, error_name

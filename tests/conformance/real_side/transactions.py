@@ -13,7 +13,7 @@ from kio.records.writers import write_new_batch
 from steps.controller import CreateTopic
 from steps.transaction import LAST_EPOCH, LONG_MS, ORDERS, IdState, Outcome
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.protocol import data, group, transaction

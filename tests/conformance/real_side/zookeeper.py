@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from fencepost.harness.real.java.distributions import debian_class_path, java_command
+from fencepost.harness.java.distributions import debian_class_path, java_command
 from fencepost.histories.errors import InputError
 from real_side.node import free_ports
 from real_side.processes import Processes

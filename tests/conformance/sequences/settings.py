@@ -11,7 +11,7 @@ from model_side.release_39 import VERSION as OLDEST
 from prerequisites import providing
 from real_side.node import VERSIONS
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 
 _WANTED = os.environ.get("FENCEPOST_CONFORMANCE")
 #: Whether this is `make conformance-all`.

@@ -114,7 +114,7 @@ def test_a_real_run_stores_its_options_without_secrets() -> None:
 @pytest.mark.parametrize(("given", "fetched"), [("4.1", "4.1.0"), ("3.9", "3.9.1"), ("4.1.2", "4.1.2")])
 def test_real_brokers_take_a_release_as_the_model_names_it(given: str, fetched: str) -> None:
     with (
-        mock.patch("fencepost.harness.real.java.distributions.kafka_class_path", side_effect=LookupError) as fetch,
+        mock.patch("fencepost.harness.java.distributions.kafka_class_path", side_effect=LookupError) as fetch,
         pytest.raises(LookupError),
     ):
         class_path_for(ClusterOptions(kafka_version=given), "kraft")

@@ -98,7 +98,7 @@ def zookeeper(options: RealZooKeeperOptions) -> int:
     reads may be stale.
     """
     from fencepost.harness.cluster_files.reading.forms import Form
-    from fencepost.harness.real.java.distributions import zookeeper_class_path
+    from fencepost.harness.java.distributions import zookeeper_class_path
     from fencepost.harness.run_options.configuration_files import properties_of
     from fencepost.harness.simulation.spec.shape_checks import MAX_CLIENTS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties

@@ -154,7 +154,7 @@ def kafka(options: RealKafkaOptions) -> int:
 
 def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
     """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
-    from fencepost.harness.real.java.class_paths import release_of
+    from fencepost.harness.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
     from fencepost.harness.run_options.configuration_files import (
@@ -206,8 +206,8 @@ def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
 
 def _upgrade(given: str, mode: Mode, class_path: str) -> str:
     """Return the class path for --upgrade-to. Raises InputError if Kafka does not support that upgrade."""
-    from fencepost.harness.real.java.class_paths import class_path_in, release_of
-    from fencepost.harness.real.java.distributions import kafka_class_path
+    from fencepost.harness.java.class_paths import class_path_in, release_of
+    from fencepost.harness.java.distributions import kafka_class_path
     from fencepost.harness.real.kafka.managed.upgrade_paths import why_unsupported
 
     built = class_path_in(Path(given)) if Path(given).is_dir() else None
@@ -222,7 +222,7 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
 
 def _mode_of_release(options: RealKafkaOptions) -> Mode | None:
     """Return --mode, or ZooKeeper mode for a release whose KRaft is missing or a preview. Raises InputError."""
-    from fencepost.harness.real.java.class_paths import class_path_in, is_before, release_of
+    from fencepost.harness.java.class_paths import class_path_in, is_before, release_of
 
     home = options.kafka_home or os.environ.get("KAFKA_HOME")
     release = options.kafka_version or ""
@@ -290,8 +290,8 @@ def _with_patch(version: str) -> str:
 
 def class_path_for(options: ClusterOptions, mode: Mode) -> str:
     """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
-    from fencepost.harness.real.java.class_paths import is_before, release_of
-    from fencepost.harness.real.java.distributions import kafka_class_path
+    from fencepost.harness.java.class_paths import is_before, release_of
+    from fencepost.harness.java.distributions import kafka_class_path
 
     if None not in (options.kafka_version, options.kafka_home):
         raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")

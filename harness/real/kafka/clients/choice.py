@@ -11,7 +11,7 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
-from fencepost.harness.real.java.class_paths import is_before
+from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
 from fencepost.harness.real.kafka.connection.connector import allows_tls_1_2
 from fencepost.harness.real.kafka.connection.consumer_settings import (

@@ -15,10 +15,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar
 
+from fencepost.harness.java.class_paths import jar_of
+from fencepost.harness.java.distributions import java_command
 from fencepost.harness.real.hosts.host import START_S, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
-from fencepost.harness.real.java.class_paths import jar_of
-from fencepost.harness.real.java.distributions import java_command
 from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators

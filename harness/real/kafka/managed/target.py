@@ -7,9 +7,9 @@ its clients, which faults to generate, and what to write into the history's head
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from fencepost.harness.java.class_paths import release_of
+from fencepost.harness.java.distributions import with_local_store
 from fencepost.harness.real.hosts.sandbox import Sandbox
-from fencepost.harness.real.java.class_paths import release_of
-from fencepost.harness.real.java.distributions import with_local_store
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for

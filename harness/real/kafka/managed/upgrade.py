@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from fencepost.harness.real.java.class_paths import release_of
+from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
 from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.harness.real.kafka.managed.features import METADATA_VERSION, levels_to_raise, raise_level

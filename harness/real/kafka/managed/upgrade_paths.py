@@ -1,6 +1,6 @@
 """Which rolling upgrades Kafka supports, according to the section "Upgrading" of its documentation."""
 
-from fencepost.harness.real.java.class_paths import is_before
+from fencepost.harness.java.class_paths import is_before
 from fencepost.histories.modes import Mode
 
 

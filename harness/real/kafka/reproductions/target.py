@@ -7,7 +7,7 @@ faults step by step. The control is the same script without the decisive step, a
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.real.java.class_paths import is_before, release_of
+from fencepost.harness.java.class_paths import is_before, release_of
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget

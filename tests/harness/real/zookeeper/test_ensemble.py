@@ -16,7 +16,7 @@ from prerequisites import providing
 
 from docs.transcripts import follow
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
+from fencepost.harness.java.distributions import java_command, zookeeper_class_path
 from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history
 

@@ -18,8 +18,8 @@ from prerequisites import providing
 
 from docs.transcripts import follow
 from fencepost import read_history
+from fencepost.harness.java.distributions import java_command, kafka_artifacts, kafka_class_path
 from fencepost.harness.real.conform.real_run import read_real_run
-from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, kafka_class_path
 
 #: Long enough for a busy machine.
 _PATIENCE_S = 600

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from fencepost.harness.real.java.class_paths import class_path_in, class_path_of_fetched, is_before, release_of
+from fencepost.harness.java.class_paths import class_path_in, class_path_of_fetched, is_before, release_of
 from fencepost.histories.errors import InputError
 
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.

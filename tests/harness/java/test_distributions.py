@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.histories.errors import InputError
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.harness.real.java.class_paths import class_path_in, class_path_of_fetched, is_before, jar_of, release_of
+from fencepost.harness.java.class_paths import class_path_in, class_path_of_fetched, is_before, jar_of, release_of
 from fencepost.histories.errors import InputError
 
 NEEDED = [
