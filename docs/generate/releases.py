@@ -18,7 +18,7 @@ fencepost exec --kafka-version 4.4 -- python app.py
 ```
 
 Without it, the release is the nearest to that of your [cluster files](cluster-files.md), if they show one. Otherwise
-real clients meet 4.1, and simulated ones 4.0, or 4.1 in some generated seeds. On ZooKeeper it is 3.9. A stored run
+real clients meet 4.1, and simulated ones 4.0, or 4.4 in most generated seeds. On ZooKeeper it is 3.9. A stored run
 keeps its release, and one that names none keeps the defaults that it was run with.
 
 Another release is refused. Only `advise` takes any, and simulates the nearest. `real` and `--real-kafka` start any

@@ -49,6 +49,15 @@ def java_command(
     return [_java(), *heap, *_JVM, *options, "-cp", class_path, main, *arguments]
 
 
+def javac_command(class_path: str, sources: Sequence[Path], folder: Path) -> list[str]:
+    """Return the command line that compiles the sources into a folder, for Java 17."""
+    javac = shutil.which("javac", path=Path(_java()).resolve().parent) or shutil.which("javac")
+    if javac is None:
+        raise InputError("javac was not found; install a JDK (17 or newer), or set JAVA_HOME")
+    options = ("--release", "17", "-proc:none", "-nowarn", *(f"-J{option}" for option in _JVM))
+    return [javac, *options, "-cp", class_path, "-d", str(folder), *map(str, sources)]
+
+
 def _java() -> str:
     home = os.environ.get("JAVA_HOME")
     found = (home and shutil.which("java", path=f"{home}/bin")) or shutil.which("java")

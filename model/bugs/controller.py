@@ -319,7 +319,7 @@ BUGS: tuple[KnownBug, ...] = (
         (UnfencesBeforeOfflineReplicas,),
         faults=("log-directory-failure",),
         kafka_config=(("fencepost.log.directories", "2"),),
-        releases=Affected(first="3.7", read=("4.0.0", "4.4.0")),
+        releases=Affected(first="3.7", seen=("4.4.0",), read=("4.0",)),
         harm="a partition stays offline if a log directory fails while its broker is fenced",
         workaround="restart that broker",
     ),

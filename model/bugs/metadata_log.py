@@ -1,10 +1,14 @@
 """Known bugs between the controller and the metadata log: activation, resignation, uncommitted state and snapshots."""
 
+from collections.abc import Callable
+from typing import Any
+
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
+from fencepost.model.metadata.records import ConfigRecord, RemoveTopicRecord, TopicRecord
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.replica import RaftReplica
@@ -59,6 +63,38 @@ class SnapshotsWhileItStarts(MetadataLoader):
         return super().is_snapshot_due(batch) or (not self._publishing and self._snapshots.is_committed(batch))
 
 
+class KeepsDeletedSettings(MetadataLoader):
+    """A topic's settings survive its deletion if the broker applies its first settings and the deletion in one delta.
+
+    Kafka keeps them in the image. Here they enter it when the name is used again, which is when they do harm.
+    """
+
+    _kept: tuple[ConfigRecord, ...] = ()
+    _configured: frozenset[tuple[str, str]] = frozenset()
+
+    def _do(self, queue: list[tuple[Callable[..., None], tuple[Any, ...]]]) -> None:
+        self._configured = frozenset(key[:2] for key in self.image.configs)
+        super()._do(queue)
+
+    def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
+        super()._load_snapshot(snapshot_id, entries)
+        self._kept, self._configured = (), frozenset(key[:2] for key in self.image.configs)
+
+    def _apply(self, batch: RaftBatch) -> None:
+        image, record = self.image, batch.records[0]
+        if isinstance(record, RemoveTopicRecord):
+            if (topic := ("topic", image.topic_names.get(record.topic_id))) not in self._configured:
+                self._kept += tuple(
+                    ConfigRecord(*key, value) for key, value in image.configs.items() if key[:2] == topic
+                )
+        elif isinstance(record, TopicRecord):
+            for setting in self._kept:
+                if setting.resource_name == record.name:
+                    image.apply(setting, image.next_offset - 1)
+            self._kept = tuple(setting for setting in self._kept if setting.resource_name != record.name)
+        super()._apply(batch)
+
+
 class NeverResigns(QuorumController):
     """A controller that steps down stays the Raft leader, so no other controller can take over."""
 
@@ -91,6 +127,19 @@ class StartsWithUnsyncedLog(RaftReplica):
 
 
 BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "DELETED-TOPIC-SETTINGS",
+        "kraft",
+        "A restarted broker gives a topic the settings of a deleted topic with the same name. A deletion removes only "
+        "the settings that were in the image before the current delta, and a starting broker has one large delta.",
+        "ConfigurationsDelta.replay of a RemoveTopicRecord; issue 3556 of AutoMQ, a fork of Kafka",
+        ("MetadataMatchesRecords", "StateMachineDeterminism"),
+        (KeepsDeletedSettings,),
+        also=("EventuallyMetadataConverges",),
+        releases=Affected(first="3.9", seen=("3.9.1", "4.0.0", "4.4.0"), note="Earlier releases were not tried."),
+        harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
+        workaround="remove a topic's settings before you delete it",
+    ),
     KnownBug(
         "KAFKA-15345",
         "kraft",

@@ -93,14 +93,14 @@ class ConfigurationControl:
         error = self._missing_resource(resource_type, resource_name)
         if error is not None:
             return refused(error)
-        if resource_type == "topic" and not self._keeps_tiering_valid(resource_name, key, value):
+        if resource_type == "topic" and not self.keeps_tiering_valid(resource_name, key, value):
             return refused(errors.INVALID_CONFIG)
         # A broker's setting is written even if it is unchanged, so that brokers read a key store again.
         if resource_type != "broker" and self._image.config(resource_type, resource_name, key) == value:
             return Result(response=AdminResponse(None))
         return Result([ConfigRecord(resource_type, resource_name, key, value)], AdminResponse(None))
 
-    def _keeps_tiering_valid(self, topic: str, key: str, value: str | None) -> bool:
+    def keeps_tiering_valid(self, topic: str, key: str, value: str | None) -> bool:
         """Return whether the topic's settings for tiered storage are valid after this change.
 
         Switching it off is always refused. Not modelled: Kafka allows that with remote.log.delete.on.disable.

@@ -59,10 +59,15 @@ class HeartbeatManager:
         contact_us = self._contact_us.get((broker_id, broker_epoch))
         return contact_us is not None and now_us <= contact_us + self._session_us
 
-    def take_expired(self, now_us: int) -> tuple[int, int] | None:
-        """Remove one expired session and return its (broker id, broker epoch); None if none has expired."""
+    def first_expired(self, now_us: int) -> tuple[int, int] | None:
+        """Return the (broker id, broker epoch) of one expired session; None if none has expired."""
         for session, contact_us in self._contact_us.items():
             if contact_us + self._session_us < now_us:
-                del self._contact_us[session]
                 return session
         return None
+
+    def take_expired(self, now_us: int) -> tuple[int, int] | None:
+        """Remove the session of `first_expired`, and return it."""
+        if (session := self.first_expired(now_us)) is not None:
+            del self._contact_us[session]
+        return session

@@ -8,7 +8,7 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 """
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
@@ -89,14 +89,16 @@ def make_cluster(
     recorder: Recorder,
     refusals: Counter[str] | None = None,
     acts: Counter[type] | None = None,
+    variants: Mapping[type, type] | None = None,
 ) -> SimulatedCluster:
     """Build the cluster of the spec's mode, with the spec's bugs, flaws and changes enabled.
 
     refusals: if set, it counts the refusals of the fencing checks.
     acts: if set, it counts how often each patch of a bug acts.
+    variants: component -> the subclass that replaces it.
     """
     composer = composer_with(spec.bugs, spec.mode, spec.flaws or (), exact_release(spec)).counting(refusals, acts)
-    composer = with_changes(composer, spec.plugins)
+    composer = with_changes(composer.with_variants(variants or {}), spec.plugins)
     world = latencies(spec.profile, spec.steady)
     setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":

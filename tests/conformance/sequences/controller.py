@@ -55,6 +55,19 @@ _acls = (
     st.sampled_from(("orders", "orders", "*", "kafka-cluster", "")),
 )
 
+_validated = st.one_of(
+    st.builds(
+        CreateTopic,
+        _topics,
+        st.lists(_replicas, min_size=1, max_size=2).map(tuple),
+        st.lists(_configs, max_size=1).map(tuple),
+    ),
+    st.builds(lambda topic, config: SetConfig(topic, *config), _topics, _configs),
+    st.builds(lambda topic, config: SetConfig(topic, config[0], None), _topics, _configs),
+    st.builds(AddAcl, *_acls),
+    st.builds(RemoveAcl, *_acls),
+)
+
 STEPS: st.SearchStrategy[Step] = st.one_of(
     st.builds(Register, _brokers, st.sampled_from("aabc")),
     st.builds(
@@ -64,12 +77,6 @@ STEPS: st.SearchStrategy[Step] = st.one_of(
         st.sampled_from((True, True, True, False)),
         st.sampled_from((False, False, False, True)),
         st.sampled_from((False, False, True)),
-    ),
-    st.builds(
-        CreateTopic,
-        _topics,
-        st.lists(_replicas, min_size=1, max_size=2).map(tuple),
-        st.lists(_configs, max_size=1).map(tuple),
     ),
     st.builds(DeleteTopic, _topics),
     st.builds(AddPartition, _topics, st.integers(0, 3), _replicas),
@@ -86,11 +93,9 @@ STEPS: st.SearchStrategy[Step] = st.one_of(
     st.builds(lambda broker, isr: AlterPartition(broker, "orders", isr), _brokers, _isr.map(tuple)),
     st.builds(Reassign, _topics, st.none() | _replicas),
     st.builds(Elect, _topics, st.booleans()),
-    st.builds(lambda topic, config: SetConfig(topic, *config), _topics, _configs),
-    st.builds(lambda topic, config: SetConfig(topic, config[0], None), _topics, _configs),
     st.builds(AllocateProducerIds, _brokers, _relative),
-    st.builds(AddAcl, *_acls),
-    st.builds(RemoveAcl, *_acls),
+    _validated,
 )
 
+VALIDATED_SEQUENCES = st.lists(_validated, min_size=1, max_size=20).map(tuple)
 SEQUENCES = st.lists(STEPS, min_size=1, max_size=20).map(tuple)

@@ -14,6 +14,8 @@ from fencepost.harness.simulation.spec.setting_ranges import MINOR_RANGES, PRODU
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.model.configuration.known import KAFKA_VERSION
+from fencepost.model.configuration.releases import NEWEST, TABLE
 
 SEEDS = range(200)
 
@@ -61,12 +63,30 @@ def test_combined_nodes_keep_their_registration_timeout() -> None:
     } == {False}
 
 
+def test_at_least_half_of_the_kraft_seeds_have_the_newest_release() -> None:
+    specs = [with_generated_cluster(RunSpec(seed, draws_cluster=True)) for seed in SEEDS]
+    is_newest = [spec.release is NEWEST for spec in specs]
+    assert all(is_newest[seed] or is_newest[seed + 1] for seed in SEEDS[::2])
+    assert is_newest.count(False) > len(SEEDS) // 4
+    assert [config_of(spec).kafka.eligible_leader_replicas_enable for spec in specs] == is_newest
+    assert [spec.sources.get(KAFKA_VERSION) == GENERATED for spec in specs] == is_newest
+    assert NEWEST is list(TABLE.values())[-1]
+
+
+@pytest.mark.parametrize(
+    "given", [{"properties": {KAFKA_VERSION: "4.2"}}, {"flaws": ()}, {"faults": []}, {"mode": "zk"}]
+)
+def test_a_seed_keeps_a_release_that_is_decided(given: dict[str, object]) -> None:
+    specs = [RunSpec(seed, draws_cluster=True, **given) for seed in range(10)]
+    assert all(with_generated_cluster(spec).release is spec.release for spec in specs)
+
+
 def test_a_setting_that_a_bug_needs_is_not_varied() -> None:
     def generated(*bugs: str) -> bool:
         """Return whether any seed varies the setting that KIP-966 needs."""
         return any(
             "eligible.leader.replicas.enable"
-            in with_generated_cluster(RunSpec(seed, bugs=bugs, draws_cluster=True)).properties
+            in with_generated_cluster(RunSpec(seed, bugs=bugs, draws_cluster=True), keeps_release=True).properties
             for seed in SEEDS
         )
 
