@@ -97,6 +97,7 @@ soak-seeds: $(VENV)/.installed-dev
 	    $(if $(SOAK_SEED),--seed $(SOAK_SEED)) || exit 1; \
 	done; done
 	$(BIN)/fencepost soak --mode migration --runs $$((($(SOAK_SEEDS) + 2) / 3)) $(if $(SOAK_SEED),--seed $(SOAK_SEED))
+	FENCEPOST_SOAK_LOG=store/soak.jsonl $(BIN)/python -m pytest -q -n auto tests/checkers/test_invariants.py
 
 bench: $(VENV)/.installed-dev
 	$(BIN)/python -m benchmarks

@@ -119,6 +119,10 @@ class Header(_TypedObject):
     waived_rules: Sequence[str] = ()
     #: For each of their faults, the positions in the schedule of the parts of each occurrence.
     plugin_faults: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
+    #: The rules that the run breaks only with a flaw that no real server has shown, as an extra run has found.
+    doubted_rules: Sequence[str] = ()
+    #: Whether an extra run has confirmed the known flaw that violations name. None if there was no such run.
+    is_flaw_confirmed: bool | None = None
     #: Another run of the same command or test may reach the changes and inject those faults.
     is_one_of_many: bool = False
 
@@ -144,6 +148,8 @@ class Header(_TypedObject):
     recovery_us: Mapping[RecoveryPart, int] = _NOTHING
     #: At the end of a simulation, how many requests between servers came with an older epoch than their receiver had.
     stale_requests: int = 0
+    #: Those that were refused because of that epoch, by its `FencedEpoch`.
+    refused_requests: Mapping[str, int] = _NOTHING
     #: Also at the end, how many requests a server answered after their senders had given up.
     late_answers: int = 0
     #: Whether losses by design are tolerated.

@@ -4,7 +4,7 @@ The transport of the simulation compares each message with them, and the checker
 """
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -24,6 +24,35 @@ class EpochKind(StrEnum):
     PRODUCER = "producer epoch"
     GENERATION = "generation"
 
+
+class FencedEpoch(StrEnum):
+    """The kinds of epoch whose fencing a result reports separately, by who holds one."""
+
+    CONTROLLER = "controller"
+    BROKER = "broker"
+    LEADER = "leader"
+    CONSUMER = "consumer"
+    PRODUCER = "producer"
+    #: That of a voter or an observer of the metadata log which has missed an election.
+    QUORUM = "quorum"
+    PARTITION = "partition"
+    COORDINATOR = "coordinator"
+
+
+#: The errors with which a node refuses a stale epoch, generation or version. Raft uses FENCED_LEADER_EPOCH too.
+FENCING_ERRORS: Mapping[str | None, FencedEpoch] = {
+    "STALE_CONTROLLER_EPOCH": FencedEpoch.CONTROLLER,
+    "STALE_BROKER_EPOCH": FencedEpoch.BROKER,
+    "FENCED_LEADER_EPOCH": FencedEpoch.LEADER,
+    "INVALID_UPDATE_VERSION": FencedEpoch.PARTITION,
+    "ILLEGAL_GENERATION": FencedEpoch.CONSUMER,
+    "FENCED_INSTANCE_ID": FencedEpoch.CONSUMER,
+    "FENCED_MEMBER_EPOCH": FencedEpoch.CONSUMER,
+    "STALE_MEMBER_EPOCH": FencedEpoch.CONSUMER,
+    "PRODUCER_FENCED": FencedEpoch.PRODUCER,
+    "INVALID_PRODUCER_EPOCH": FencedEpoch.PRODUCER,
+    "TRANSACTION_COORDINATOR_FENCED": FencedEpoch.COORDINATOR,
+}
 
 #: Epochs of one scope can be compared. The second part is the subject, such as a partition or a broker's id.
 #: A broker's own epoch has no id.

@@ -62,6 +62,7 @@ INVARIANTS = (
     ClaimKind.ACKNOWLEDGED_RECORDS,
     ClaimKind.METADATA_CONSISTENCY,
 )
+OF_COMMITTED_DATA = (ClaimKind.COMMITTED_OFFSETS, ClaimKind.ACKNOWLEDGED_RECORDS)
 #: The subject of the claims about the user's program, where the cluster has a claim of the same kind.
 APPLICATION = "application"
 
@@ -85,6 +86,24 @@ class Status(StrEnum):
     WAIVED = "waived"
 
 
+class Outcome(StrEnum):
+    """What a result says about a claim. Unlike its `Status`, this has no effect on the verdict."""
+
+    HELD = "held"
+    VIOLATED = "violated"
+    #: It was broken only where Kafka does not promise it.
+    LOST_BY_DESIGN = "lost-by-design"
+    #: Nothing happened that could have broken it.
+    NOT_TRIED = "not-tried"
+    #: It is open, or it is a recovery that was waived.
+    NOT_CHECKED = "not-checked"
+
+    @property
+    def words(self) -> str:
+        """The outcome's name in results: "not tried"."""
+        return self.value.replace("-", " ")
+
+
 class Count(StrEnum):
     """The counters of a claim besides its comparisons, such as acknowledged or lost records."""
 
@@ -101,6 +120,9 @@ class Count(StrEnum):
     #: The events that could have broken the claim, such as controller failovers for `single-controller`.
     CHALLENGES = "challenges"
     ELECTIONS = "elections"
+    #: How often another node took over as the active controller, and how often a server started again.
+    FAILOVERS = "failovers"
+    RESTARTS = "restarts"
     #: The nodes that could take over in a failover. Only a claim that needs one has such a count.
     SPARE_CONTROLLERS = "spare_controllers"
     SPARE_BROKERS = "spare_brokers"
@@ -179,6 +201,10 @@ class Claim:
     covers, limits: phrases for the result's lines `checked` and `not checked`, which say which parts of the user's
         program were tested.
     losses: the number of losses by design, by the name of their reason.
+    refuted_by: the violations of other claims' rules that refute this one too, by the rule's name.
+    by_design: by the name of a reason, the findings against it that Kafka's guarantees allow. Those of mechanisms are
+        left out. For recovery, also the checks that a permanent fault has prevented.
+    stale_requests: for epoch fencing, the refused requests by the `FencedEpoch` that was stale.
     """
 
     kind: ClaimKind
@@ -192,6 +218,9 @@ class Claim:
     covers: list[str] = field(default_factory=list)
     limits: list[str] = field(default_factory=list)
     losses: Counter[str] = field(default_factory=Counter)
+    refuted_by: Counter[str] = field(default_factory=Counter)
+    by_design: Counter[str] = field(default_factory=Counter)
+    stale_requests: Counter[str] = field(default_factory=Counter)
 
     @property
     def id(self) -> ClaimId:
@@ -212,7 +241,7 @@ class Claim:
 
     @property
     def violations(self) -> int:
-        return self.refuted + sum(checks.violated for checks in self.rules.values())
+        return self.refuted + self.refuted_by.total() + sum(checks.violated for checks in self.rules.values())
 
     @property
     def waived(self) -> Counter[str]:
@@ -237,6 +266,19 @@ class Claim:
         if self.comparisons:
             return Status.HELD
         return Status.WAIVED if self.waived else Status.OPEN
+
+    @property
+    def outcome(self) -> Outcome:
+        """What a result says about the claim: "held" needs a test of that very thing."""
+        if self.status == Status.VIOLATED:
+            return Outcome.VIOLATED
+        if self.status == Status.OPEN or (self.by_design and self.kind == ClaimKind.RECOVERY):
+            return Outcome.NOT_CHECKED
+        if self.by_design or self.counts[Count.EXPECTED_LOSSES]:
+            return Outcome.LOST_BY_DESIGN
+        has_no_data = self.kind in OF_COMMITTED_DATA and self.counts[Count.ACKNOWLEDGED] == self.counts[Count.NOT_READ]
+        is_untried = self.status == Status.WAIVED or has_no_data or self.counts.get(Count.CHALLENGES) == 0
+        return Outcome.NOT_TRIED if is_untried else Outcome.HELD
 
     def checks(self, rule: str) -> Checks:
         """Return the checks of a rule, to add to them."""
@@ -277,6 +319,9 @@ class Claim:
         self.waivers.update(other.waivers)
         self.counts.update(other.counts)
         self.losses.update(other.losses)
+        self.refuted_by.update(other.refuted_by)
+        self.by_design.update(other.by_design)
+        self.stale_requests.update(other.stale_requests)
         for gap in other.gaps:
             self.leave_open(gap)
         self.covers += other.covers
@@ -288,11 +333,15 @@ class Claim:
             "kind": self.kind.value,
             "subject": self.subject,
             "status": self.status.value,
+            "outcome": self.outcome.value,
             "comparisons": self.comparisons,
             "violations": self.violations,
             "waived": dict(self.waived),
             "counts": {what.value: number for what, number in self.counts.items()},
             **({"losses": dict(self.losses)} if self.losses else {}),
+            **({"refuted_by": dict(self.refuted_by)} if self.refuted_by else {}),
+            **({"by_design": dict(self.by_design)} if self.by_design else {}),
+            **({"stale_requests": dict(self.stale_requests)} if self.stale_requests else {}),
             "rules": {rule: _checks_json(checks) for rule, checks in self.rules.items() if checks},
             "gaps": [gap.to_json() for gap in self.gaps],
         }
@@ -304,6 +353,8 @@ class Claim:
         for rule, one in data["rules"].items():
             tolerated, skipped = Counter(one.get("tolerated")), Counter(one.get("skipped"))
             claim.rules[rule] = Checks(one["compared"], one.get("violated", 0), tolerated, skipped)
+        claim.refuted_by, claim.by_design = Counter(data.get("refuted_by")), Counter(data.get("by_design"))
+        claim.stale_requests = Counter(data.get("stale_requests"))
         claim.confirmed = data["comparisons"] - claim.comparisons
         claim.refuted = data["violations"] - claim.violations
         claim.waivers = Counter(data["waived"]) - claim.waived

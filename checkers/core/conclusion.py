@@ -34,6 +34,8 @@ _OF_WHOLE_RUNS = (
 class Conclusion:
     """The verdict on a run or on a series of runs, and what it rests on.
 
+    A command takes its first word, its JUnit result and its exit code from one conclusion. Whatever can change the
+    verdict, such as the outcome of an extra run, goes into the claims before that is made.
     gaps: the reasons against VALID that are worth telling.
     """
 
@@ -57,6 +59,11 @@ class Conclusion:
         evidence.leave_out("checkers with nothing to check", idle_checkers)
         evidence.gap(*(gap.message for gap in gaps))
         return cls(verdict, claims, gaps, evidence)
+
+    @classmethod
+    def of_comparison(cls, agreements: int, differences: int, gaps: Sequence[Gap] = ()) -> Self:
+        """Conclude from a comparison of two runs, such as a stored run and its replay."""
+        return cls.of([Claim(ClaimKind.CONSISTENCY, confirmed=agreements, refuted=differences, gaps=list(gaps))])
 
     def to_json(self) -> dict[str, Any]:
         """Return the fields `claims`, `evidence` and `gaps` of `--json`."""

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from enum import Enum, IntEnum, StrEnum, auto
 from typing import Final
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.histories.modes import HistoryMode
 
 #: The modes of a history's header. In ENSEMBLE mode there is only ZooKeeper, with clients of its own.
@@ -76,6 +77,8 @@ class Rule:
     assumes: what the rule rests on. Empty if each node can keep the rule with its own knowledge.
     kind: a rule is a guarantee unless it says otherwise, so that no harm is ranked low or waived by oversight.
     layer: the part of the system that the rule is about. Of several broken rules, the lowest is shown first.
+    refutes: the invariants that a breach refutes, besides the claim of the checker that finds it. Lost records of
+        __consumer_offsets refute the invariant about offsets instead of that about records.
     """
 
     name: str
@@ -85,3 +88,4 @@ class Rule:
     assumes: tuple[Assumption, ...] = INTACT_METADATA
     kind: RuleKind = GUARANTEE
     layer: Layer = Layer.USER_RULES
+    refutes: tuple[ClaimKind, ...] = ()

@@ -16,13 +16,22 @@ from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.core.routing import EventRouter
-from fencepost.checkers.core.rule import Assumption, Rule
-from fencepost.checkers.policy.causes import NO_CAUSE, SUSPENDED, Cause, Reason
+from fencepost.checkers.core.rule import GUARANTEE, Assumption, Rule
+from fencepost.checkers.policy.causes import (
+    MAJORITY_LOST,
+    NO_CAUSE,
+    NODE_MISSING,
+    OF_UNAVAILABILITY,
+    SUSPENDED,
+    Cause,
+    Reason,
+)
 from fencepost.checkers.policy.damage import Basis
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import QuietEnd
 
@@ -189,6 +198,7 @@ class BaseChecker(EventRouter):
             checks.violated += 1
         else:
             checks.tolerated[decision.reason.name] += 1
+        self._count_in_claims(rule, key or event.key, decision.reason)
         kind = rule.name, decision.reason is None
         self._kept[kind] = self._kept.get(kind, 0) + 1
         if self._kept[kind] > KEPT_PER_RULE:
@@ -212,6 +222,25 @@ class BaseChecker(EventRouter):
             self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place))
         return decision.reason
 
+    def _count_in_claims(self, rule: Rule, key: str | None, reason: Reason | None) -> None:
+        """Note a finding in each claim that it refutes. reason: why it is a loss by design; None for a violation."""
+        own = self.claim_of(rule)
+        has_offsets = str(key).startswith(OFFSETS_TOPIC)
+        kinds = (
+            ClaimKind.COMMITTED_OFFSETS if has_offsets and kind == ClaimKind.ACKNOWLEDGED_RECORDS else kind
+            for kind in rule.refutes
+        )
+        # A claim with a subject is about the user's program, whose mistakes refute nothing about the cluster.
+        others = [self.claims[ClaimId(kind)] for kind in kinds if kind != own.kind and not own.subject]
+        if reason is None:
+            for claim in others:
+                claim.refuted_by[rule.name] += 1
+        elif reason in OF_UNAVAILABILITY and not own.subject:
+            self.claims[ClaimId(ClaimKind.RECOVERY)].by_design[reason.name] += 1
+        elif rule.kind is GUARANTEE:
+            for claim in (own, *others):
+                claim.by_design[reason.name] += 1
+
     def is_new(self, *finding: Hashable) -> bool:
         """Return True only for the first call with these arguments, so that a lasting breach is reported once."""
         is_new = finding not in self._seen
@@ -228,6 +257,8 @@ class BaseChecker(EventRouter):
         if reason.name not in skipped and not self.state.policy.tolerates(Cause(reason)):
             self.gap(f"{rule.name} could not be checked everywhere ({reason.name})")
         skipped[reason.name] += 1
+        if reason in (MAJORITY_LOST, NODE_MISSING) and (claim := self.claim_of(rule)).kind == ClaimKind.RECOVERY:
+            claim.by_design[reason.name] += 1
 
     def withdraw(self, rule: Rule, reason: Reason) -> None:
         """Like `skip`, for a check that `compared` has counted before it turned out that it cannot be made."""

@@ -1,5 +1,6 @@
 """The rules about the records of clients. `guarantees` checks them, and `transactions` reports one of them too."""
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 
 ACKED = Rule(
@@ -22,6 +23,7 @@ ORDER = Rule(
     "KIP-98",
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 REFUSED = Rule(
     "RefusedRecordAbsent",

@@ -132,7 +132,11 @@ QUORUM_WIPED = Reason(
 WIPED_DISK = Reason(
     "wiped-disk", "a voter lost its disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk."
 )
-MAJORITY_LOST = Reason("majority-lost", "most voters stayed down", "A majority of the voters is gone permanently.")
+MAJORITY_LOST = Reason(
+    "majority-lost",
+    "the quorum had lost its majority",
+    "Too many voters are gone permanently, or have another disk or address.",
+)
 NODE_MISSING = Reason(
     "outside-the-core", "a node stayed down", "Recovery needs a node that a permanent fault still affects."
 )
@@ -243,6 +247,8 @@ REASONS = (
 )
 
 
+#: These explain why something did not happen in time. Nothing was lost, but recovery was not checked there.
+OF_UNAVAILABILITY = (MAJORITY_LOST, NODE_MISSING, UNREGISTERED, BUSY_APPLICATION, POSTPONED, TIGHT_TIMING, NOT_YET_DUE)
 #: These waive a claim or a part of it, and never explain a finding.
 WAIVERS = (NO_FINAL_READ, AFTER_FINAL_READ, ALLOWED, NOTHING_TO_COMPARE)
 

@@ -31,8 +31,9 @@ def lost_majority(state: SharedState) -> Cause:
     A migration needs the quorum only from its takeover to a rollback, and ZooKeeper only until it is finalised.
     """
     if not can_quorum_elect(state) and _needs_quorum(state):
-        gone = sorted(state.faults.failed.intersection(state.voters.known).union(state.voters.lost))
-        return Cause(MAJORITY_LOST, f"The voters {gone} are gone for good, and no other can get a majority of votes")
+        fates = dict.fromkeys(sorted(state.faults.failed.intersection(state.voters.known)), "stays down")
+        why = ", ".join(f"{voter} {fate}" for voter, fate in (state.voters.why_lost() | fates).items())
+        return Cause(MAJORITY_LOST, f"No voter can get a majority of votes{f', because {why}' if why else ''}")
     if not can_ensemble_elect(state) and not _has_begun(state, "finalise-controller"):
         gone = sorted(state.faults.failed.intersection(state.timeline.header.zookeepers))
         return Cause(MAJORITY_LOST, f"The ZooKeeper servers {gone} are gone for good, and no majority is left")

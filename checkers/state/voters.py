@@ -53,6 +53,14 @@ class VoterSets(EventRouter):
         """Like `lost`, in the voter set that a controller uses."""
         return self._lost_among(self._by_node.get(node, self._in_force))
 
+    def why_lost(self) -> dict[int, str]:
+        """Return what has happened to each voter that is lost in some voter set, such as "has a new disk"."""
+        return {
+            voter: "has moved to another host" if self._own[voter][0] == voters[voter][0] else "has a new disk"
+            for voters in (*self._by_node.values(), self._in_force)
+            for voter in self._lost_among(voters)
+        }
+
     def _lost_among(self, voters: dict[int, list[Any]]) -> tuple[int, ...]:
         # Until an upgrade of kraft.version, a voter has no directory.
         return tuple(voter for voter, named in voters.items() if any(named) and self._own.get(voter, named) != named)

@@ -11,7 +11,9 @@ Example: clients have 271 records acknowledged, and each final read is empty. No
 claim stays open.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import TypeVar
 
 from fencepost.checkers.core.claims import APPLICATION, Claim, ClaimId, ClaimKind, Claims, Count
@@ -23,6 +25,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.seen_epochs import FENCING_ERRORS, FencedEpoch
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary.declaration import Declared
 
@@ -32,13 +35,13 @@ E = TypeVar("E", bound=Declared)
 
 _ACCOUNTED = (Count.READ_BACK, Count.LOST, Count.EXPECTED_LOSSES, Count.EXPIRED, Count.NOT_READ)
 _THINGS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS: "offset commit"}
-#: The errors with which a node refuses a request because of its epoch, generation or version.
-_FENCED = frozenset(
-    {
-        *("STALE_BROKER_EPOCH", "STALE_CONTROLLER_EPOCH", "FENCED_LEADER_EPOCH", "INVALID_UPDATE_VERSION"),
-        *("ILLEGAL_GENERATION", "FENCED_INSTANCE_ID", "FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH"),
-        *("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_COORDINATOR_FENCED"),
-    }
+#: Every cluster has these, so a result also says which of them were not tried.
+MAIN_EPOCHS = (
+    FencedEpoch.CONTROLLER,
+    FencedEpoch.BROKER,
+    FencedEpoch.LEADER,
+    FencedEpoch.CONSUMER,
+    FencedEpoch.PRODUCER,
 )
 
 
@@ -60,6 +63,7 @@ def audit(header: Header, events: ByKind, claims: Claims) -> None:
     if header.application is None:  # Fencepost's own clients
         records = sum(map(acknowledged_records, [*all_of(events, ev.Produce), *all_of(events, ev.Txn)]))
         commits = sum(event.type == OK and event.offsets != {} for event in all_of(events, ev.CommitOffsets))
+        commits += sum(event.type == OK and bool(event.offsets) for event in all_of(events, ev.Txn))
         for kind, number in ((ClaimKind.ACKNOWLEDGED_RECORDS, records), (ClaimKind.COMMITTED_OFFSETS, commits)):
             if number:
                 claims[ClaimId(kind)].count(Count.ACKNOWLEDGED, number)
@@ -92,17 +96,22 @@ def _audit_application(app_header: ApplicationHeader, events: ByKind, claims: Cl
 def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     """Add to each claim how often something happened that could have broken it."""
     claim = claims.get
-    elections = _elections(events)
+    elected = _elected(events)
     # A lone controller is elected again after each restart, and never has a rival.
-    elected = {event.node for event in all_of(events, ev.ControllerClaimed)}
-    contested = 0 if len(_candidates(header)) == 1 and len(elected) <= 1 else elections
+    contested = 0 if len(_candidates(header)) == 1 and len(set(elected)) <= 1 else len(elected)
     _add(claim(ClaimId(ClaimKind.SINGLE_CONTROLLER)), Count.ELECTIONS, contested)
     _count_spare_nodes(header, claims)
-    failovers = max(0, elections - 1)
+    failovers = sum(before != after for before, after in pairwise(elected))
+    refused = _refused_requests(header, events)
+    if (fencing := claim(ClaimId(ClaimKind.EPOCH_FENCING))) is not None:
+        fencing.stale_requests.update(refused)
     transactions = [event.type for event in all_of(events, ev.Txn)]
     _add(claim(ClaimId(ClaimKind.TRANSACTIONS)), Count.COMMITTED, transactions.count(OK))
     _add(claim(ClaimId(ClaimKind.TRANSACTIONS)), Count.ABORTED, transactions.count(FAIL))
     restarts = len(events.get(ev.NodeStarted.F, ())) - len({event.node for event in all_of(events, ev.NodeStarted)})
+    for kind in (ClaimKind.SINGLE_CONTROLLER, ClaimKind.METADATA_CONSISTENCY):
+        _add(claim(ClaimId(kind)), Count.FAILOVERS, failovers)
+    _add(claim(ClaimId(ClaimKind.METADATA_CONSISTENCY)), Count.RESTARTS, restarts)
     leaders = _leader_changes(events)
     written = _first_records(events)
     coordinators = _coordinator_changes(events, leaders, _first_commits(events))
@@ -113,15 +122,16 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     disturbed += sum(event.key.startswith(TRANSACTIONS_TOPIC) for event in leaders)
     for kind, challenges in (
         (ClaimKind.PROCEDURE, len(events.get(ev.StepBegan.F, ()))),
-        (ClaimKind.SINGLE_CONTROLLER, max(0, contested - 1)),
-        (ClaimKind.EPOCH_FENCING, _refused_requests(header, events)),
-        (ClaimKind.METADATA_CONSISTENCY, failovers + restarts),
+        (ClaimKind.SINGLE_CONTROLLER, failovers),
+        (ClaimKind.EPOCH_FENCING, sum(refused[kind] for kind in MAIN_EPOCHS)),
+        (ClaimKind.METADATA_CONSISTENCY, failovers + restarts + len(leaders)),
         (ClaimKind.ACKNOWLEDGED_RECORDS, sum(leader.index > written.get(leader.key, NEVER) for leader in leaders)),
         (ClaimKind.REPLICATED_LOGS, failovers + restarts + len(leaders)),
         (ClaimKind.COMMITTED_OFFSETS, coordinators),
         (ClaimKind.TRANSACTIONS, disturbed),
         (ClaimKind.CONSUMER_GROUPS, coordinators + expired),
         (ClaimKind.SHARE_GROUPS, len(leaders) + restarts),
+        (ClaimKind.RECOVERY, sum(one.counts[Count.INJECTED] for one in claims.values()) or restarts),
     ):
         _add(claim(ClaimId(kind)), Count.CHALLENGES, challenges)
 
@@ -146,22 +156,25 @@ def _add(claim: Claim | None, what: Count, number: int) -> None:
         claim.count(what, number)
 
 
-def _elections(events: ByKind) -> int:
-    """Count the elected controllers. Real servers show only the leaders of the quorum's epochs."""
-    claimed = len(events.get(ev.ControllerClaimed.F, ()))
-    return claimed or len({event.leader_epoch for event in all_of(events, ev.RaftState) if event.state == "leader"})
+def _elected(events: ByKind) -> list[int]:
+    """Return the winner of each controller election. Real servers show only the leaders of the quorum's epochs."""
+    if claimed := [event.node for event in all_of(events, ev.ControllerClaimed)]:
+        return claimed
+    leaders = {event.leader_epoch: event.node for event in all_of(events, ev.RaftState) if event.state == "leader"}
+    return [node for _, node in sorted(leaders.items())]
 
 
-def _refused_requests(header: Header, events: ByKind) -> int:
-    """Count the stale requests that nodes have refused."""
+def _refused_requests(header: Header, events: ByKind) -> dict[str, int]:
+    """Count the stale requests that nodes have refused, for each kind of epoch."""
 
-    def refusals(*kinds: type[Declared]) -> int:
-        return len([event for kind in kinds for event in all_of(events, kind) if event.error in _FENCED])
+    def refusals(*kinds: type[Declared]) -> Counter[str]:
+        refused = (event for kind in kinds for event in all_of(events, kind) if event.error in FENCING_ERRORS)
+        return Counter(FENCING_ERRORS[event.error].value for event in refused)
 
     # The transport sees all requests between servers. Some of them are events too, and older histories have only those.
-    by_transport = header.stale_requests - len(events.get(ev.StaleObeyed.F, ()))
-    by_nodes = refusals(ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat)
-    return max(by_transport, by_nodes) + refusals(ev.GroupResponse, ev.TxnResponse, ev.StaleRequest)
+    of_servers = Counter(header.refused_requests) | refusals(ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat)
+    refused = of_servers + refusals(ev.StaleRequest) | refusals(ev.GroupResponse, ev.TxnResponse)
+    return {kind.value: refused[kind] for kind in FencedEpoch}
 
 
 def _leader_changes(events: ByKind) -> list[ev.LeaderStart | ev.LeaderSeen]:
@@ -187,13 +200,18 @@ def _first_records(events: ByKind) -> dict[str, int]:
 
 def _first_commits(events: ByKind) -> dict[str, int]:
     """Return the index of the first accepted commit in each partition of __consumer_offsets."""
-    accepted = [event for event in all_of(events, ev.OffsetCommitAccepted) if event.store != ev.ZOOKEEPER]
-    return {event.partition: event.index for event in reversed(accepted)}
+    accepted: list[ev.OffsetsAccepted] = [
+        *all_of(events, ev.OffsetCommitAccepted),
+        *all_of(events, ev.TxnOffsetsAccepted),
+    ]
+    accepted.sort(key=lambda event: -event.index)
+    return {event.partition: event.index for event in accepted if event.store != ev.ZOOKEEPER}
 
 
 def _coordinator_changes(events: ByKind, leaders: Sequence[Event], committed: Mapping[str, int]) -> int:
     """Count the new coordinators after a commit. Real brokers do not show which partition stores a group's offsets."""
     if committed:
         return sum(one.index > committed.get(one.key, NEVER) for one in all_of(events, ev.CoordinatorLoaded))
-    first = next((event.index for event in all_of(events, ev.CommitOffsets) if event.type == OK), NEVER)
+    commits = [*all_of(events, ev.CommitOffsets), *(one for one in all_of(events, ev.Txn) if one.offsets)]
+    first = min((event.index for event in commits if event.type == OK), default=NEVER)
     return sum(event.index > first and str(event.key).startswith(OFFSETS_TOPIC) for event in leaders)

@@ -1,4 +1,4 @@
-"""Gives the verdict on one run, simulated, stored or real, after its checkers have read the history.
+"""Settles the claims of one run, simulated, stored or real, after its checkers have read the history.
 
 The header lists the claims, and each begins as open. Here the checkers' parts of each claim are added up. Then the
 history is audited: is it complete, and do the checkers' counts agree with its events?
@@ -10,7 +10,7 @@ that may have nothing to compare is waived instead, such as that about groups if
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims, Status
+from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims, Status
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -38,6 +38,12 @@ _MAY_BE_IDLE = (
     ClaimKind.RECOVERY,
 )
 
+_DOUBTED = Gap(
+    GapKind.NOT_CHECKED,
+    "the failure needs a flaw that only the model has shown; try the schedule with `fencepost real kafka`, or "
+    "count that flaw with --as-released",
+)
+
 
 def conclude(
     data: Mapping[str, Any], events: Sequence[Event], results: Sequence[Result], gaps: Iterable[Gap] = ()
@@ -58,6 +64,7 @@ def conclude(
         whole.leave_open(Gap(GapKind.DAMAGED, f"the claims in the history's header cannot be read: {error}"))
     for result in results:
         claims.add(_with_name(result.checker, claim) for claim in result.claims)
+    _discount_doubted(header.doubted_rules, claims)
     grouped = by_kind(events)
     try:
         check_completeness(header, grouped, whole)
@@ -80,6 +87,16 @@ def _with_name(checker: str, claim: Claim) -> Claim:
             gap if gap.kind == GapKind.NO_FAULT else Gap(gap.kind, f"{checker}: {gap.message}") for gap in claim.gaps
         ]
     return named
+
+
+def _discount_doubted(rules: Sequence[str], claims: Claims) -> None:
+    """Leave open the claims that these rules have refuted. The model may be wrong, but that is no pass."""
+    for rule in rules:
+        for claim in claims.values():
+            checks = claim.rules.get(rule, Checks())
+            if claim.refuted_by.pop(rule, 0) or checks.violated:
+                checks.violated = 0
+                claim.leave_open(_DOUBTED)
 
 
 def _close(header: Header, requested: Sequence[ClaimId], claims: Claims) -> None:

@@ -42,7 +42,10 @@ _HEADER = """\
 - `application`: the `pipelines`, `allow` and `gaps` of `fencepost exec`.
 - `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `late_answers`: how many requests a server answered after their senders had given up.
-- `stale_requests`: how many requests between servers came with an old epoch. Most refusals are not events.
+- `stale_requests`: how many requests between servers came with an old epoch. Most refusals are not events,
+  so `refused_requests` counts them by the kind of epoch.
+- `doubted_rules`: those that broke only with a flaw that no real server has shown. `is_flaw_confirmed` says whether the
+  run passed once the flaw that its violations name was repaired.
 - `excuses`: whether losses by design are tolerated.
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
 - `api_timeout_us`: the clients' read timeout.

@@ -44,7 +44,8 @@ or something new |
 | `--as-released` | has those of the release's servers, and of the ZooKeeper that it ships | mostly a known flaw, \
 which is named |
 
-They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`. The `model` line of a
+They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`.
+The `simulated` or `model` line of a
 result says which was tested. `exec`, `client`, `advise` and `compare` use the repaired model.
 
 - No setting changes, so a flaw that your settings rule out stays idle. Bugs of clients stay off.

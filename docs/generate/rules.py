@@ -58,7 +58,8 @@ def render() -> str:
         "- *mechanism*: it describes how today's Kafka works. Every other rule, also one of yours, is a "
         "[guarantee](../results/verdicts.md#guarantees-and-mechanisms).",
         "## The rules of each claim",
-        "A line of a valid result is a [claim](../results/verdicts.md#what-valid-means), and rests on these rules. "
+        "A line of a valid result is a [claim](../results/verdicts.md#what-valid-means), and is violated "
+        "if one of these rules is. [The four invariants](../results/invariants.md) has their statements. "
         "The rules of applications and client libraries count for the pipeline or role that they check.",
         "\n".join(f"- **{kind.words}**: {', '.join(names)}" for kind in ClaimKind if (names := _rules_of(kind))),
         *sections,
@@ -75,12 +76,12 @@ def render() -> str:
 
 
 def _rules_of(kind: ClaimKind) -> list[str]:
-    """Return the names of the rules that settle a guarantee."""
+    """Return the names of the rules that settle or refute a guarantee."""
     names = (
         rule.name
         for checker in CHECKERS
         for rule in checker.rules
-        if checker.other_claims.get(rule, checker.claim) == kind
+        if checker.other_claims.get(rule, checker.claim) == kind or kind in rule.refutes
     )
     return list(dict.fromkeys(names)) if kind.is_guarantee else []
 

@@ -4,16 +4,15 @@ The spec describes the cluster, its faults and its workload. `SpecRun` simulates
 campaign and the shrinker alike. `run` is the public function around it.
 """
 
-from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, verdict_word
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.checked_run.known_flaws import confirm_flaws, doubt_about
+from fencepost.harness.checked_run.known_flaws import confirm_flaw, examine_doubts
 from fencepost.harness.checked_run.online_checker import OnlineChecker
 from fencepost.harness.checked_run.plugin_checks import add_baseline, examine_plugins
 from fencepost.harness.results.analysis.outages.measurement import outages
@@ -24,7 +23,10 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -56,14 +58,7 @@ def run(
     """
     with infrequent_gc():
         stops_at = until_rules if until_failure or until_rules else None
-        result = SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result()
-    # Some flaws have been seen only in the model, so they may be its mistakes. If the spec has such flaws,
-    # `doubt_about` runs it again without them. A failure that then disappears proves nothing about real Kafka, but is
-    # no pass either: INVALID becomes UNKNOWN.
-    if result.verdict == INVALID and (gap := doubt_about(result.spec, lambda other: run(other).verdict == INVALID)):
-        result.verdict, result.gaps = verdict_word(UNKNOWN), (gap, *result.gaps)
-        result.evidence.gaps.insert(0, gap.message)
-    return result
+        return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result(examines_doubts=True)
 
 
 class SpecRun:
@@ -102,23 +97,24 @@ class SpecRun:
             return False
         return any(violation.rule == rule for result in self._results for violation in result.violations)
 
-    def result(self, examines_plugins: bool = True, repeats: bool = True) -> RunResult:
+    def result(self, examines_plugins: bool = True, repeats: bool = True, examines_doubts: bool = False) -> RunResult:
         """Run to the end, and return the result. Call it once.
 
         examines_plugins: if the spec has plugins, make the extra runs of `examine_plugins`, such as the baseline.
         repeats: these include a repetition, which checks determinism. A failure always has one.
+        examines_doubts: a failure is UNKNOWN if it needs one of the spec's `doubted_flaws`.
         """
+        self._advance()
         baseline = None
         if examines_plugins and self.execution.spec.plugins:
-            self._advance()
             has_failed = any(result.violations for result in self._results)
             baseline = examine_plugins(self.execution, has_failed, self._crash is not None, repeats, self._check_extra)
+        confirm_flaw(self.execution, self._results, self._verdict_on)
+        if examines_doubts:
+            examine_doubts(self.execution, self._results, self._verdict_on)
         result = self._checked()
         if baseline is not None:
             add_baseline(result, baseline)
-        # If a checker blames KAFKA-17754, this runs the spec again with a new producer epoch for each transaction,
-        # which repairs that flaw. The violations keep naming the flaw only if that run passes. The verdict stays.
-        confirm_flaws(self.execution.spec, result.results, self._passes)
         return result
 
     @classmethod
@@ -127,8 +123,8 @@ class SpecRun:
             return cls(spec, is_one_of_many=True)._checked()
 
     @classmethod
-    def _passes(cls, spec: "RunSpec") -> bool:
-        return bool(cls._check_extra(replace(spec, user_rules=())))
+    def _verdict_on(cls, spec: "RunSpec") -> Verdict:
+        return cls._check_extra(spec).verdict
 
     @property
     def _has_stopped(self) -> bool:
@@ -177,4 +173,8 @@ def injects_no_fault(spec: "RunSpec") -> bool:
 
 
 def _downtime(header: Header, events: "Sequence[Event]") -> OutageStats:
-    return OutageStats.of(outages(header, events))
+    written = [event.key for event in events if isinstance(event, ev.Produce)]
+    written += [
+        send[0] for event in events if isinstance(event, ev.Txn) and event.type != INVOKE for send in event.sends
+    ]
+    return OutageStats.of(outages(header, events), set(map(topic_of, written)))

@@ -430,9 +430,7 @@ SIMULATED_RUN = (
         "--fault",
         Text("LINE"),
         "Inject this fault instead of random ones; repeatable. A line is KIND NODES, then any of: from NODES, "
-        'to NODES, by AMOUNT, at TIME, for TIME, every TIME. Examples: "kill 2 controllers at 3s for 1s..4s", '
-        '"partition broker 1 from controllers", "delay from leader orders-0 to brokers 2,3 by 300ms". '
-        "`fencepost faults` has a line for each kind.",
+        "to NODES, by AMOUNT, at TIME, for TIME, every TIME. See `fencepost faults`.",
         multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),

@@ -14,6 +14,7 @@ from fencepost.checkers.core.plugin_claims import plugin_lines, waived_words
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.results.terminal.totals import loss_words
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.text.plurals import count
 
@@ -70,7 +71,8 @@ class SessionSummary:
         text, claims = StringIO(), self._claims.in_order()
         screen = Screen(Printer(text, width))
         changed = " (model changed by a plugin)" if any(claim.kind == ClaimKind.CHANGE for claim in claims) else ""
-        screen.heading(f"VALID: {guarantees.runs_words(self.valid, self._faults)}{changed}{waived_words(claims)}")
+        size = guarantees.runs_words(self.valid, self._faults)
+        screen.heading(f"VALID: {size}{loss_words(claims)}{changed}{waived_words(claims)}")
         shown = [claim for claim in claims if claim.kind.is_guarantee]
         guarantees.add_guarantees(screen, shown, self._faults > 0, in_pytest=True)
         screen.listed("plugin", plugin_lines(claims))

@@ -7,13 +7,13 @@ interrupted campaign resumes. A branch is a copy of the seed's run that goes on 
 import json
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
-from fencepost.checkers.core.verdict import Verdict
+from fencepost.checkers.core.verdict import UNKNOWN, Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Figures
 from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.analysis.coverage import Coverage
@@ -63,7 +63,7 @@ class SeedOutcome:
     """
 
     seed: int
-    verdict: Verdict
+    verdict: Final[Verdict]
     digest: str = ""
     violations: list[ReportedViolation] = field(default_factory=list)
     excused: Sequence[ReportedLoss] = ()
@@ -138,6 +138,10 @@ class SeedOutcome:
         first = self.gaps[0]
         return first.kind, next((claim.kind for claim in self.claims if first in claim.gaps), None)
 
+    def undecided(self, gaps: Sequence[Gap]) -> Self:
+        """Return the outcome of a case that its run does not decide, for these reasons. The run keeps its verdict."""
+        return replace(self, verdict=UNKNOWN, gaps=list(gaps))
+
     def to_json(self) -> bytes:
         """Return `to_data` as one line."""
         return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()
@@ -167,6 +171,7 @@ class SeedOutcome:
             "claims": [claim.to_json() for claim in self.claims],
             "coverage": _fields(self.coverage),
             "away": [lengths_us, list(map(_fields, away.worst.values()))],
+            "worst_in_use": away.worst_in_use and _fields(away.worst_in_use),
         }
 
     @classmethod
@@ -175,12 +180,16 @@ class SeedOutcome:
         # Only format 1 has the field `trouble`.
         data = _from_format_1(data) if "trouble" in data else data
         lengths_us, worst = data["away"]
+        data = dict(data)
+        # An earlier release did not tell used topics from others.
+        in_use = data.pop("worst_in_use", max(worst, key=lambda one: one["until_us"] - one["from_us"], default=None))
         away = OutageStats(
             {
                 what: {fault: dict(counts) for fault, counts in by_fault.items()}
                 for what, by_fault in lengths_us.items()
             },
             {outage["what"]: Outage(**outage) for outage in worst},
+            in_use and Outage(**in_use),
         )
         typed = {
             "violations": list(map(ReportedViolation.from_data, data.get("violations", ()))),

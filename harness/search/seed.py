@@ -61,7 +61,7 @@ def simulate_seed(
                 explorer = Explorer(
                     result.spec, trace, guidance.common, lambda spec: SpecRun(spec, sought, is_search=True).result()
                 )
-                _add_branches(config, outcome, explorer.explore(branches))
+                outcome = _with_branches(config, outcome, explorer.explore(branches))
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)
@@ -79,7 +79,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.figures = result.figures
-    _accept(config, result, outcome)
+    outcome = _unless_accepted(config, result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
         report = report_of(result, config.not_modelled)
@@ -94,25 +94,23 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     return outcome
 
 
-def _accept(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> None:
-    """Set the outcome aside if accepted flaws explain the run's failure. The stored run stays INVALID."""
-    if (gap := acceptance_of(result, config.accepted)) is not None:
-        outcome.verdict, outcome.gaps = "unknown", [gap]
+def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> SeedOutcome:
+    """Return the outcome, set aside if accepted flaws explain the run's failure. The stored run stays INVALID."""
+    gap = acceptance_of(result, config.accepted)
+    return outcome if gap is None else outcome.undecided([gap])
 
 
-def _add_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explored) -> None:
-    """Add the result of a seed's branches to its outcome. Only a failed branch changes its verdict and claims."""
+def _with_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explored) -> SeedOutcome:
+    """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
     outcome.branches, outcome.states = explored.counts, tuple(sorted(explored.states))
     outcome.refusals.update(explored.refusals)
-    if (failure := explored.failure) is not None:
-        outcome.verdict, outcome.gaps, outcome.claims = failure.verdict, list(failure.gaps), list(failure.claims)
-        name_flaws(failure)
-        _accept(config, failure, outcome)
-        outcome.violations = report_of(failure, config.not_modelled).violations
-        outcome.branch = failure
-    elif explored.gap is not None:
-        # A branch has no result, for example because its process died.
-        outcome.verdict, outcome.gaps = "unknown", [explored.gap]
+    if (failure := explored.failure) is None:
+        # With a gap, a branch has no result, for example because its process died.
+        return outcome if explored.gap is None else outcome.undecided([explored.gap])
+    name_flaws(failure)
+    failed = replace(outcome, verdict=failure.verdict, gaps=list(failure.gaps), claims=list(failure.claims))
+    failed.violations, failed.branch = report_of(failure, config.not_modelled).violations, failure
+    return _unless_accepted(config, failure, failed)
 
 
 def store_runs(config: CampaignConfig, outcome: SeedOutcome, own_suffix: str = "") -> None:

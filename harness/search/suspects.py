@@ -26,7 +26,7 @@ def unconfirmed(failure: SeedOutcome, why: str) -> SeedOutcome:
     violation = failure.violations[0]
     gap = Gap(GapKind.UNFINISHED, f"{violation.rule} failed, but {why}. {violation.message}")
     extra = failure.extra | {UNCONFIRMED: [violation.to_data() for violation in failure.violations]}
-    return replace(failure, verdict="unknown", violations=[], claims=[], gaps=[gap], extra=extra)
+    return replace(failure.undecided([gap]), violations=[], claims=[], extra=extra)
 
 
 class Suspects:

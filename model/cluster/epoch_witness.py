@@ -7,13 +7,21 @@ This happens in the transport, outside the receiver, so a mistake in a node's ow
 message if it accepts it in its response, or if it changes its state or syncs a file while it handles it.
 """
 
+from collections import Counter
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple, get_args
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.seen_epochs import CONTROLLER, Adoption, EpochKind, Forgetting, Scope, SeenEpoch, SeenEpochs
-from fencepost.model.cluster.message_epochs import AUTHORITIES, ControlRequest, RoleRequest, ended_roles, is_accepted
+from fencepost.model.cluster.message_epochs import (
+    AUTHORITIES,
+    ControlRequest,
+    RoleRequest,
+    ended_roles,
+    is_accepted,
+    refused_epoch,
+)
 from fencepost.model.kernel.boundary import WatchedReply
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.simulation import Simulation
@@ -81,6 +89,8 @@ class EpochWitness:
         self._events_read = 0
         #: The number of requests with an old epoch that nodes have read.
         self.stale_requests = 0
+        #: Those that were refused because of that epoch, by its `FencedEpoch`.
+        self.refused = Counter[str]()
         #: If this is set, it gets each such request, with its time and its stale epochs.
         self.kept: list[tuple[int, _Delivery, list[_Stale]]] | None = None
 
@@ -160,6 +170,8 @@ class EpochWitness:
         for stale in list(delivery.stale):
             if is_accepted(response, stale.scope):
                 self._record(delivery, stale, "accepted")
+        kinds = (refused_epoch(delivery.message, response, stale.scope) for stale in delivery.stale)
+        self.refused.update(kind.value for kind in dict.fromkeys(kinds) if kind is not None)
         if type(delivery.message) in _CONTROL and is_accepted(response, CONTROLLER):
             self._seen.adopt(delivery.node, CONTROLLER, SeenEpoch(delivery.message.controller_epoch))
 

@@ -7,7 +7,7 @@ A *scope* says which epoch is meant: the quorum's, the controller's, one broker'
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.histories.seen_epochs import CONTROLLER, QUORUM, EpochKind, Scope, SeenEpoch
+from fencepost.histories.seen_epochs import CONTROLLER, FENCING_ERRORS, QUORUM, EpochKind, FencedEpoch, Scope, SeenEpoch
 from fencepost.model.protocol import controller, data, errors, raft, zk_controller
 
 #: An epoch of a message: its scope, its value, and the id of the topic if the message has one.
@@ -83,6 +83,23 @@ def is_accepted(response: Any, scope: Scope) -> bool:
         return any(part.name == partition and answer.error is None for part, answer in response.partitions)
     refused = [f"{topic}-{index}" for (topic, index), _ in getattr(response, "partition_errors", ())]
     return response.error in (None, errors.NEW_LEADER_ELECTED) and partition not in refused
+
+
+def refused_epoch(request: Any, response: Any, scope: Scope) -> FencedEpoch | None:
+    """Return the kind of a request's stale epoch of this scope, if the response refuses it for that very reason."""
+    kind, partition = scope
+    if isinstance(response, data.FollowerFetchResponse):
+        error = next((answer.error for part, answer in response.partitions if part.name == partition), None)
+        return FENCING_ERRORS.get(error)
+    if kind == _LEADER:
+        # Kafka refuses one partition's stale leader epoch in LeaderAndIsr with STALE_CONTROLLER_EPOCH.
+        by_partition = {f"{topic}-{index}": error for (topic, index), error in response.partition_errors}
+        return FencedEpoch.LEADER if by_partition.get(partition) in FENCING_ERRORS else None
+    if scope == QUORUM and response.error in FENCING_ERRORS:
+        is_of_leader = isinstance(request, raft.BeginQuorumEpochRequest | raft.EndQuorumEpochRequest)
+        return FencedEpoch.CONTROLLER if is_of_leader else FencedEpoch.QUORUM
+    own = FencedEpoch.CONTROLLER if scope == CONTROLLER else FencedEpoch.BROKER
+    return own if FENCING_ERRORS.get(response.error) == own else None
 
 
 #: The requests that can end a role of their receiver.

@@ -7,6 +7,7 @@ import pytest
 from command_line import Command, in_process
 from declared_fields import differences
 from locations import ROOT
+from stated_invariants import unreported_counterexamples
 from violation_subjects import concerns
 
 from fencepost.harness.checked_run.run import run
@@ -44,6 +45,7 @@ def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     assert differences(with_bug.events) == []
     without_bug = run(reproduction.run_without_bug)
     assert broken(without_bug) == set()
+    assert unreported_counterexamples(with_bug) + unreported_counterexamples(without_bug) == []
     if bug_id == "DUAL-COMMIT":
         # Its only fault waits for a failpoint between two commits, and a consumer without the bug commits once.
         assert ["never triggered" in reason for reason in without_bug.evidence.reasons] == [True]

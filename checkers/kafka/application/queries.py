@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.guarantees.traffic import (
     Send,
     Stored,
 )
-from fencepost.checkers.kafka.transactions.version_1 import flawed_batches
+from fencepost.checkers.kafka.transaction_flaw import flawed_batches
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev

@@ -142,6 +142,8 @@ class KeptWrites(BaseChecker):
                 self._balance.acknowledged(invocation, answer)
         elif isinstance(event, ev.Txn):
             self._note(_offsets(event.group, event.offsets), invocation, answer)
+            if answer:
+                self._balance.transaction_committed(invocation, event)
         elif isinstance(event, ev.Poll) and answer:
             positions = {partition: records[-1][0] + 1 for partition, records in event.records.items()}
             self._note(_offsets(event.group, positions), invocation, None)

@@ -61,6 +61,7 @@ GENERATIONS = Rule(
     "manual",
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
+    refutes=(ClaimKind.EPOCH_FENCING,),
 )
 
 

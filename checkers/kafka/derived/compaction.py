@@ -33,6 +33,7 @@ COMPACTION = Rule(
     "manual",
     assumes=(),
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 REPLACED = Rule(
     "CompactionRemovesReplaced",

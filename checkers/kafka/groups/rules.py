@@ -1,5 +1,6 @@
 """The rules of this package. The first four names are those of the TLA+ specification of KIP-848."""
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, Assumption, Layer, Rule
 
 _SOURCE = "KIP-848"
@@ -51,6 +52,7 @@ TRUE_RESPONSE = Rule(
     "A coordinator accepts only requests of current members, and answers with the group's generation and assignment.",
     "KIP-345, KIP-848",
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.EPOCH_FENCING,),
 )
 LEAVES = Rule(
     "LeaveTakesEffect",

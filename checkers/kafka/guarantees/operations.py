@@ -16,7 +16,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.final_reads import why_records_unread
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, Read, Reader, Send
 from fencepost.checkers.kafka.record_rules import ACKED
-from fencepost.checkers.kafka.transactions.base import cause_for, subject_of
+from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import (
     AFTER_FINAL_READ,
     CATASTROPHE,

@@ -2,8 +2,7 @@
 
 *EpochFencing.* An ISR change that the controller accepts has the current leader epoch and the sender's current broker
 epoch, and no new ISR member has a stale broker epoch (KIP-903). An accepted heartbeat has the registered broker epoch.
-An earlier incarnation gets STALE_BROKER_EPOCH before any other error (KIP-380). A new incarnation cannot register while
-the session of the previous one is alive.
+An earlier incarnation gets STALE_BROKER_EPOCH before any other error (KIP-380).
 
 In an event, `current_*` are the controller's epochs, and the others are the request's.
 """
@@ -13,6 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
@@ -24,6 +24,16 @@ from fencepost.histories.text.durations import seconds
 ACCEPTED = (None, "NEW_LEADER_ELECTED")
 STALE_BROKER_EPOCH = "STALE_BROKER_EPOCH"
 
+LIVE_SESSION_KEPT = Rule(
+    "LiveSessionKept",
+    "A broker's new process cannot register while the session of the previous one is alive.",
+    "KIP-631",
+    modes=WITH_QUORUM,
+    assumes=(),
+    kind=MECHANISM,
+    layer=Layer.METADATA,
+)
+
 
 class ControllerFencing(BaseChecker):
     """Checks that the controller refuses the requests of a deposed leader, or of a broker's earlier process.
@@ -33,8 +43,10 @@ class ControllerFencing(BaseChecker):
 
     name = "controller-fencing"
     claim = ClaimKind.EPOCH_FENCING
-    rules = (EPOCH_FENCING,)
-    due = MappingProxyType({EPOCH_FENCING: ev.BrokerHeartbeat | ev.AlterPartition | ev.BrokerRegistration})
+    rules = (EPOCH_FENCING, LIVE_SESSION_KEPT)
+    due = MappingProxyType(
+        {EPOCH_FENCING: ev.BrokerHeartbeat | ev.AlterPartition, LIVE_SESSION_KEPT: ev.BrokerRegistration}
+    )
     views = (View.WHOLE,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -114,11 +126,11 @@ class ControllerFencing(BaseChecker):
     @handles()
     def _on_registration(self, event: ev.BrokerRegistration) -> None:
         silent_us = event.previous_silent_us
-        self.compared(EPOCH_FENCING)
+        self.compared(LIVE_SESSION_KEPT)
         # The field is set only if the previous incarnation was replaced before its session had expired.
         if event.error is None and silent_us is not None:
             self.report(
-                EPOCH_FENCING,
+                LIVE_SESSION_KEPT,
                 f"At {seconds(event.time_us)} controller {event.node} registered broker {event.broker} as "
                 f"incarnation {event.incarnation_id}. It had heard from {event.previous_incarnation_id} "
                 f"{seconds(silent_us)} earlier, so that session was still alive. It must refuse this registration.",

@@ -58,6 +58,11 @@ class CommitBalance:
         if offsets:
             self._commits.append(_Commit(invocation.index, answer.index, answer.key, tuple(offsets)))
 
+    def transaction_committed(self, invocation: Event, answer: ev.Txn) -> None:
+        """Take the offsets of a committed transaction, which must be accounted for too."""
+        if answer.offsets:
+            self._commits.append(_Commit(invocation.index, answer.index, answer.group or "", tuple(answer.offsets)))
+
     def timed_out(self, read: ev.FinalOffsets) -> None:
         """Note a final read that has timed out."""
         self._timed_out.add(read.key)

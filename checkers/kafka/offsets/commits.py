@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.state.partition_ledger import KnownLoss, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ZOOKEEPER
@@ -20,6 +21,7 @@ class Commit:
 
     position: (coordinator epoch, offset of its record), or (zxid, 0) in ZooKeeper.
     ok: the index of the event that acknowledged it, or None.
+    transaction: the one that has committed it, if any.
     """
 
     position: tuple[int, int]
@@ -29,6 +31,7 @@ class Commit:
     entry: LogEntry | None = None
     was_replicated: bool = True
     ok: int | None = None
+    transaction: Transaction | None = None
 
     @property
     def loss(self) -> KnownLoss | None:

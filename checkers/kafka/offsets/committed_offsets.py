@@ -31,9 +31,11 @@ from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch
 from fencepost.checkers.kafka.offsets.kafka_store import KafkaStore
 from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
-from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NOT_YET_DUE
+from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
+from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_YET_DUE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT
+from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -67,7 +69,7 @@ class CommittedOffsets(BaseChecker):
         self._kafka = KafkaStore(state)
         self._zookeeper = ZooKeeperStore()
         self._balance = CommitBalance(header, state)
-        self._invoked: dict[int, ev.CommitOffsets | ev.OffsetFetch] = {}
+        self._invoked: dict[int, ev.CommitOffsets | ev.OffsetFetch | ev.Txn] = {}
 
     def is_due(self, event: Event) -> bool:
         return isinstance(event, ev.OffsetFetch) and event.type == OK and bool(event.offsets)
@@ -92,6 +94,9 @@ class CommittedOffsets(BaseChecker):
         """Whether the fetch must return this commit, if it returns none of the later ones."""
         if commit.ok is None or commit.ok >= fetch.invocation.index:
             return False  # Nobody had been promised it when the fetch began.
+        is_final = isinstance(fetch.invocation, ev.FinalOffsets) and fetch.invocation.require_stable
+        if commit.transaction is not None and not is_final:
+            return False  # Its marker may be on its way.
         if fetch.may_lag:
             self.skip(READABLE, NOT_YET_DUE)  # A new coordinator's high watermark starts behind its log.
             return False
@@ -128,9 +133,15 @@ class CommittedOffsets(BaseChecker):
             f"sent{why}",
             fetch.answer,
             (commit.accepted.index, commit.ok),
+            cause=self._cause_in_transactions([commit, *later], fetch) if commit.transaction else NO_CAUSE,
             details=Details(keys=(fetch.partition,)),
         )
         self._balance.lost(commit.ok, reason)
+
+    def _cause_in_transactions(self, commits: list[Commit], fetch: Fetch) -> Cause:
+        """Return the loss or the flaw that has undone the transactions of these commits, if any."""
+        subject = subject_of(self.state, *(commit.transaction for commit in commits if commit.transaction))
+        return cause_for(self.header, self.state, subject._replace(shown_by=fetch.answer.index))
 
     def _check_not_invented(self, fetch: Fetch) -> None:
         """Check that a fetch returned "no offset", given that no commit has its offset and none is required."""
@@ -181,7 +192,7 @@ class CommittedOffsets(BaseChecker):
                 self._kafka.accept(event)
 
     @handles(INVOKE)
-    def _on_invocation(self, event: ev.CommitOffsets | ev.OffsetFetch) -> None:
+    def _on_invocation(self, event: ev.CommitOffsets | ev.OffsetFetch | ev.Txn) -> None:
         self._invoked[event.process] = event
 
     @handles(OK)
@@ -190,6 +201,22 @@ class CommittedOffsets(BaseChecker):
             self._balance.acknowledged(invocation, event)
             self._zookeeper.acknowledge(event)
             self._check_acknowledgement(invocation, event)
+
+    @handles(OK)
+    def _on_transaction(self, event: ev.Txn) -> None:
+        if not event.offsets:
+            return
+        transaction = Transaction(self._invoked.pop(event.process), event)
+        self._balance.transaction_committed(transaction.invocation, event)
+        for partition in self._kafka.acknowledge_transaction(transaction):
+            reason = self.report(
+                READABLE,
+                f"A transaction of {event.key} was acknowledged at {seconds(event.time_us)} with offset "
+                f"{event.offsets[partition]} of {partition}, but no coordinator of group {event.group} had it",
+                event,
+                details=Details(keys=(partition,)),
+            )
+            self._balance.lost(event.index, reason)
 
     @handles(OK)
     def _on_fetch(self, event: ev.OffsetFetch) -> None:

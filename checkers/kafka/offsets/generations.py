@@ -33,6 +33,7 @@ STALE = Rule(
     "KIP-345",
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.EPOCH_FENCING, ClaimKind.COMMITTED_OFFSETS),
 )
 OWNER = Rule(
     "AtMostOnceOwner",
@@ -40,6 +41,7 @@ OWNER = Rule(
     "manual",
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 IN_USE = Rule(
     "OffsetInUseNeverExpires",
@@ -47,6 +49,7 @@ IN_USE = Rule(
     "KIP-211",
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 
 

@@ -1,9 +1,9 @@
 """The commits in __consumer_offsets, and what each coordinator can know of them.
 
 *CommittedOffsetReadable.* Commits, including indeterminate ones, are ordered by their records in __consumer_offsets. A
-tombstone counts as a commit of "no offset". The offsets of a transaction count as indeterminate commits, and
-`StableOffsetFetch` says when they must be visible. A deposed coordinator may return a stale offset, but only one that
-was committed in its epoch or earlier.
+tombstone counts as a commit of "no offset". The offsets of a committed transaction must be visible to the final read,
+and `StableOffsetFetch` covers earlier fetches. A deposed coordinator may return a stale offset, but only one that was
+committed in its epoch or earlier.
 """
 
 from bisect import insort
@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch, entry_at
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary import KAFKA
 
@@ -72,6 +73,27 @@ class KafkaStore:
             if commit.ok is None:
                 commit.ok = answer.index
         return [commits[0] for commits in matches]
+
+    def acknowledge_transaction(self, transaction: Transaction) -> list[str]:
+        """Mark as acknowledged the offsets of a committed transaction. Return the partitions that have no such commit.
+
+        If a request was repeated, its first replicated record is marked, because a fetch may return any later one.
+        """
+        answer, missing = transaction.completion, []
+        for partition, offset in answer.offsets.items():
+            own = [
+                commit
+                for commit in self._commits.get((answer.group or "", partition), ())
+                if commit.offset == offset and commit.accepted.index > transaction.invocation.index
+                if isinstance(commit.accepted, ev.TxnOffsetsAccepted)
+                and commit.accepted.producer[0] == answer.producer_id
+            ]
+            if own:
+                first = next((commit for commit in own if commit.was_replicated), own[0])
+                first.ok, first.transaction = answer.index, transaction
+            else:
+                missing.append(partition)
+        return missing
 
     def fetches(self, invocation: ev.OffsetFetch, answer: ev.OffsetFetch) -> Iterator[Fetch]:
         """Yield the parts of an answer that came from a coordinator."""

@@ -4,6 +4,7 @@
 A loss by Kafka's design is expected only if a generated fault destroyed the data, and no step or fault of yours did.
 """
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker
@@ -18,9 +19,14 @@ KEEPS_DATA = Rule(
     "After a procedure, each created topic and each acknowledged record is there.",
     SOURCE,
     layer=Layer.PROCEDURE,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 KEEPS_OFFSETS = Rule(
-    "ProcedureKeepsOffsets", "After a procedure, each committed offset is there.", SOURCE, layer=Layer.PROCEDURE
+    "ProcedureKeepsOffsets",
+    "After a procedure, each committed offset is there.",
+    SOURCE,
+    layer=Layer.PROCEDURE,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 
 

@@ -16,6 +16,7 @@ stopped or removed need not work.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
@@ -39,6 +40,7 @@ NO_SPLIT = Rule(
     "After a procedure, the controllers form one quorum, and ZooKeeper's servers one ensemble.",
     SOURCE,
     layer=Layer.PROCEDURE,
+    refutes=(ClaimKind.SINGLE_CONTROLLER, ClaimKind.METADATA_CONSISTENCY),
 )
 STEP_ENDS = Rule(
     "StepEnds",

@@ -64,6 +64,7 @@ COMPLETENESS = Rule(
     "Raft",
     modes=WITH_QUORUM,
     layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 CONSISTENT = Rule(
     "ConsistentCommittedData",
@@ -71,6 +72,7 @@ CONSISTENT = Rule(
     "Raft",
     modes=WITH_QUORUM,
     layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 MONOTONIC = Rule(
     "MonotonicHighWatermark",

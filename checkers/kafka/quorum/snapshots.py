@@ -67,6 +67,7 @@ EQUIVALENCE = Rule(
     "KIP-630",
     modes=WITH_QUORUM,
     layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 NOT_STARTING = Rule(
     "NoSnapshotWhileStarting",

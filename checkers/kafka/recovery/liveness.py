@@ -74,6 +74,7 @@ METADATA = timed_rule(
     "After the faults, every broker and controller has the committed metadata.",
     source="KIP-631",
     layer=Layer.METADATA,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 UNFENCED = timed_rule(
     "EventuallyUnfenced",

@@ -51,6 +51,7 @@ FETCHED = Rule(
     "KIP-447",
     assumes=(),
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 WITHIN = Rule(
     "HighWatermarkWithinLog",

@@ -49,6 +49,7 @@ COMPLETENESS = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 NOWHERE = Rule(
     "NoCommittedRecordLostGlobally",
@@ -56,6 +57,7 @@ NOWHERE = Rule(
     "TLA+",
     assumes=INTACT_RECORDS,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 LASTS = Rule(
     "TopicLastsUntilDeleted",
@@ -63,6 +65,7 @@ LASTS = Rule(
     "KIP-516",
     assumes=INTACT_RECORDS,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 
 

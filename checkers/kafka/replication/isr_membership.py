@@ -49,6 +49,7 @@ ONE_LEADER = Rule(
     "KIP-101",
     assumes=INTACT_RECORDS,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 LEADER_IN_ISR = Rule(
     "LeaderInIsr",
@@ -111,6 +112,7 @@ COMPARED = Rule(
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.EPOCH_FENCING,),
 )
 
 

@@ -80,6 +80,7 @@ MATCHING = Rule(
     "KIP-101",
     assumes=INTACT_RECORDS,
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 MONOTONIC = Rule(
     "MonotonicHighWatermark",

@@ -50,6 +50,7 @@ ONLY_EXPIRED = Rule(
     "UnifiedLog",
     assumes=(),
     layer=Layer.REPLICATION,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 DELETED = Rule(
     "RecordDeletionTakesEffect",

@@ -34,16 +34,21 @@ from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import SegmentState
 
 
-def tiering_rule(name: str, statement: str, kind: RuleKind = GUARANTEE) -> Rule:
+def tiering_rule(name: str, statement: str, kind: RuleKind = GUARANTEE, refutes: tuple[ClaimKind, ...] = ()) -> Rule:
     """Return a rule of tiered storage. Each rests on the records of the metadata topic."""
-    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS, kind, layer=Layer.REPLICATION)
+    return Rule(name, statement, "KIP-405", (KRAFT,), INTACT_RECORDS, kind, layer=Layer.REPLICATION, refutes=refutes)
 
 
 IN_SOME_TIER = tiering_rule(
     "CommittedOffsetInSomeTier",
     "Each committed offset from the log start on is in the leader's local log, or in a finished remote segment.",
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
-AGREE = tiering_rule("TiersAgree", "A read from the remote store returns the records that the leader's log had.")
+AGREE = tiering_rule(
+    "TiersAgree",
+    "A read from the remote store returns the records that the leader's log had.",
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
+)
 START_SURVIVES = tiering_rule(
     "LogStartSurvivesRestart", "A restart does not lower the start of a tiered log.", kind=MECHANISM
 )

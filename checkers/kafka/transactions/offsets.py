@@ -37,6 +37,7 @@ STABLE = Rule(
     "KIP-447",
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 
 

@@ -56,6 +56,7 @@ SKIPPED = Rule(
     "KIP-98",
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
 
 

@@ -70,6 +70,7 @@ TOTAL_ORDER = Rule(
     "Zab",
     modes=WITH_ZOOKEEPER,
     layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 DURABLE = Rule(
     "ZkCommittedTxnDurable",
@@ -77,6 +78,7 @@ DURABLE = Rule(
     "Zab",
     modes=WITH_ZOOKEEPER,
     layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
 )
 NO_ILLEGAL_STATE = Rule(
     "ZkNoIllegalState",

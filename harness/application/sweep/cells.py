@@ -120,7 +120,7 @@ def _run_for_note(plan: ApplicationPlan, case: SweepCase, store_policy: StorePol
     else:
         reason = (Cell(case, outcome).reason or "").rstrip(".")
         gaps = [Gap(GapKind.NOT_TRIGGERED, f"when {case.what}: {reason}. {case.if_unstated}")]
-    return replace(outcome, verdict="unknown", violations=[], claims=[], gaps=gaps)
+    return replace(outcome.undecided(gaps), violations=[], claims=[])
 
 
 def _outcome_of(case: SweepCase, run: RunCase, result: ApplicationResult, was_late: bool = False) -> SeedOutcome:

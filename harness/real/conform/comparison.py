@@ -22,7 +22,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.real.conform.facts import POLLING_DELAY_US, After, ObservedBehaviour, Succession, answer_of
 from fencepost.harness.real.conform.real_run import REPEATED, RealRun, downtimes
 from fencepost.histories.event import INVOKE, OK, Event
@@ -67,9 +68,8 @@ class ModelComparison:
     @property
     def verdict(self) -> Verdict:
         """The verdict: valid if the model could have behaved as the real cluster did."""
-        if self.differences:
-            return INVALID
-        return VALID if self.agreed[ERRORS] and self.seeds >= MIN_SEEDS else UNKNOWN
+        agreements = self.agreed[ERRORS] if self.seeds >= MIN_SEEDS else 0
+        return Conclusion.of_comparison(agreements, len(self.differences)).verdict
 
 
 def compare(real: RealRun, found: ObservedBehaviour, simulated: Sequence[ObservedBehaviour]) -> ModelComparison:

@@ -77,7 +77,11 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
         hit += ", permanently" if fault.remains else ""
         answer = ", ".join(dict.fromkeys(filter(None, (answers.words(part) for part, _ in parts[position]))))
         followed = _followed(found, fault, end_us)
-        effects.append(FaultEffect(position, fault.f, fault.time_us, nodes, role, hit, followed, answer or None))
+        effects.append(
+            FaultEffect(
+                position, fault.f, fault.time_us, nodes, role, hit=hit, followed=followed, answer=answer or None
+            )
+        )
     return effects
 
 
@@ -126,7 +130,7 @@ def _names(header: Header, nodes: Iterable[int]) -> str:
     for node in sorted(nodes):
         name = next((name for name, ids in types.items() if node in ids), "node")
         by_type.setdefault(name, []).append(str(node - FIRST_CLIENT_ID if name == "client" else node))
-    return ", ".join(f"{name}{'s' * (len(ids) > 1)} {', '.join(ids)}" for name, ids in by_type.items())
+    return ", ".join(f"{name}{'s' if len(ids) > 1 else ''} {', '.join(ids)}" for name, ids in by_type.items())
 
 
 def _node_words(header: Header, fault: ev.Injected, node: int, role: str) -> str:
@@ -166,7 +170,7 @@ def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]
     if leaderless := {one.key for one in outages if one.what == measurement.LEADER} - moved:
         words.append(f"{count(len(leaderless), 'partition')} had no leader")
     if brokers := sorted({one.node for one in shrinks}):
-        who = f"broker{'s' * (len(brokers) > 1)} {', '.join(map(str, brokers))}"
+        who = f"broker{'s' if len(brokers) > 1 else ''} {', '.join(map(str, brokers))}"
         words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")
     if own := [one for one in handovers if one.key == fault.partition][:1]:
         words.append(f"broker {own[0].node} led {fault.partition} after {_delays(own, fault)}")

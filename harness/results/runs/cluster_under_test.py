@@ -86,9 +86,13 @@ class ClusterUnderTest:
         model, drawn = data.get("model") and ReleaseModel(**data["model"]), tuple(map(str, data.get("drawn", ())))
         return cls(**{**data, "settings": settings, "model": model, "drawn": drawn})
 
+    @property
+    def title(self) -> str:
+        """The release and the mode: "Kafka 4.0 (KRaft)"."""
+        return f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
+
     def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""
-        cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
         members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
         racks = [f"racks: {', '.join(members)}"] if members else []
         racks += [f"consumers: {', '.join(self.consumers)}"] if self.consumers else []
@@ -99,12 +103,12 @@ class ClusterUnderTest:
             has_client_times = any(one.partition("=")[0] in _CLIENT_TIMES for one in self.drawn)
             scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
             return [
-                f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
+                f"{self.title}, {replicas}, min.insync.replicas={min_isr}",
                 *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn and with_generated else []),
                 *racks,
             ]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
-        return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
+        return [f"{self.title}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 
 
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:

@@ -54,7 +54,7 @@ def load_run(run_directory: Path) -> LoadedRun:
         return LoadedRun(report, history)
     reasons = [gap.message for gap in conclusion.gaps] or ["the run breaks a rule"]
     history.notes += [f"{RESULTS} calls this run valid, but {reason}" for reason in reasons]
-    return LoadedRun(report.set_conclusion(conclusion), history)
+    return LoadedRun(report.with_conclusion(conclusion), history)
 
 
 def damage_of(history: History, report: RunReport | None) -> list[Gap]:

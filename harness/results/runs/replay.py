@@ -12,7 +12,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.gaps import Gap
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -63,6 +65,7 @@ class Replay:
     header, report: those of the stored run.
     breaking: the stored events of the first violation.
     again: the new run, if it was checked too. That is so if the user's program or an edited plugin ran.
+    gaps: why even an identical history is no pass, such as an added rule that failed or checked nothing.
     """
 
     spec: RunSpec | None
@@ -79,6 +82,7 @@ class Replay:
     header: Header
     breaking: list[Event]
     again: RunResult | None = None
+    gaps: Sequence[Gap] = ()
 
     @property
     def run_verdict(self) -> Verdict:
@@ -98,11 +102,19 @@ class Replay:
         return "recorded" if self.again is None else "ran"
 
     @property
+    def is_identical(self) -> bool:
+        """Whether the run was repeated, with the same history."""
+        return self.difference is None and self.refused is None
+
+    @property
     def verdict(self) -> Verdict:
         """`valid` if the runs are identical, `invalid` if they differ with the same model, otherwise `unknown`."""
-        if self.difference is None and self.refused is None:
-            return VALID
-        return INVALID if self.model == SAME else UNKNOWN
+        return conclusion_of_replay(self.is_identical, self.model == SAME, self.gaps).verdict
+
+
+def conclusion_of_replay(is_identical: bool, has_same_code: bool, gaps: Sequence[Gap] = ()) -> Conclusion:
+    """Conclude whether a run can be repeated. A difference refutes that only if the same code has run."""
+    return Conclusion.of_comparison(int(is_identical), int(has_same_code and not is_identical), gaps)
 
 
 @dataclass(frozen=True, slots=True)

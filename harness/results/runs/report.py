@@ -4,8 +4,8 @@
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Self
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, NamedTuple, Self
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
@@ -89,7 +89,7 @@ class RunReport:
     further_json: fields that another writer or a later release has added. They are written again, but never read.
     """
 
-    verdict: Verdict
+    verdict: Final[Verdict]
     digest: str | None = None
     mode: str | None = None
     seed: int | None = None
@@ -122,12 +122,17 @@ class RunReport:
         gaps = list(gaps)
         return cls(verdict, gaps=gaps, reasons=[gap.message for gap in gaps])
 
-    def set_conclusion(self, conclusion: Conclusion) -> Self:
-        """Take the verdict, the claims, the evidence and the gaps from a conclusion. Return this report."""
-        evidence = conclusion.evidence
-        self.verdict, self.claims, self.gaps = conclusion.verdict, conclusion.claims, conclusion.gaps
-        self.checked, self.left_out, self.reasons = dict(evidence.checked), dict(evidence.left_out), evidence.reasons
-        return self
+    def with_conclusion(self, conclusion: Conclusion) -> Self:
+        """Return a copy that has the verdict, the claims, the evidence and the gaps of a conclusion."""
+        return replace(
+            self,
+            verdict=conclusion.verdict,
+            claims=conclusion.claims,
+            gaps=conclusion.gaps,
+            checked=dict(conclusion.evidence.checked),
+            left_out=dict(conclusion.evidence.left_out),
+            reasons=conclusion.evidence.reasons,
+        )
 
     @property
     def run_directory(self) -> str | None:

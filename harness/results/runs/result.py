@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.checkers.suite.checker_set import run_checkers
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 R = TypeVar("R", bound="RunResult")
+_CONFIRMED = "The run passes with a new producer epoch for each transaction, which repairs that flaw."
 
 
 class Deferred(Generic[T]):
@@ -147,6 +148,7 @@ def finish(
     results: those of checkers that have read the events during the run.
     """
     results = check_events(header, events, watch) if results is None else results
+    settle_suspected_flaws(header, results)
     conclusion = conclude(header, events, results, gaps)
     return make(
         header=header,
@@ -158,6 +160,20 @@ def finish(
         claims=conclusion.claims,
         coverage=partial(coverage, events, header),
     )
+
+
+def settle_suspected_flaws(header: Header, results: "Sequence[Result]") -> None:
+    """Update the violations that name a flaw with what an extra run has shown. Either way, they remain violations."""
+
+    def settled(violation: Violation) -> Violation:
+        if header.is_flaw_confirmed:
+            return replace(violation, message=f"{violation.message} {_CONFIRMED}")
+        # The sentence could hide another bug.
+        return replace(violation, message=violation.message.replace(f" {violation.flaw}.", ""), flaw="")
+
+    if header.is_flaw_confirmed is not None:
+        for result in results:
+            result.violations[:] = [settled(one) if one.flaw else one for one in result.violations]
 
 
 def gap_of_crash(crash: "Crash") -> Gap:

@@ -144,7 +144,7 @@ def verdict_report(
         ],
         checkers=[CheckerSummary(one.checker, one.verdict, dict(one.counts), list(one.notes)) for one in results],
         plugins=plugins_in(header),
-    ).set_conclusion(conclusion)
+    ).with_conclusion(conclusion)
 
 
 def _explained_violations(

@@ -5,28 +5,32 @@ as a single controller. It was challenged if something happened that could have 
 a reason not to check it.
 
 VALID: 24 runs with 588 faults
-  single controller      held through 41 elections
-  epoch fencing          held; 212 stale requests were refused
+  single controller      held through 17 failovers
+  epoch fencing          held for controller and leader epochs; not tried for broker, consumer and producer epochs
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from fencepost.checkers.core.claims import (
     APPLICATION,
     INVARIANTS,
+    OF_COMMITTED_DATA,
     Checks,
     Claim,
     ClaimKind,
     Count,
+    Outcome,
     Status,
     checks_by_rule,
 )
 from fencepost.checkers.policy import causes
+from fencepost.checkers.suite.accounts import MAIN_EPOCHS
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.untried import operations_advice, why_unchallenged
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.plurals import count
 
-#: Without --verbose, a rule is named if at least this share of its checks was skipped.
+#: A rule is named if at least this share of its checks was skipped.
 NOTABLE_SHARE = 0.1
 #: These rules belong to the claim of metadata consistency, but compare no metadata. The screen leaves out their checks.
 OF_ACLS_AND_SESSIONS = frozenset(
@@ -38,6 +42,7 @@ OF_ACLS_AND_SESSIONS = frozenset(
 LINEARIZABILITY = "linearizability"
 #: The titles are padded to this width. A longer one takes the room that it needs.
 _TITLE = 21
+_ONLY_BY_DESIGN = "broken only by design"
 
 
 def leading(claims: Iterable[Claim]) -> list[Claim]:
@@ -78,30 +83,46 @@ def faults_words(faults: int) -> str:
     return f"with {count(faults, 'fault')}" if faults else "without any fault"
 
 
-def add_guarantees(screen: Screen, claims: Sequence[Claim], has_faults: bool, in_pytest: bool = False) -> None:
-    """Add a line for each guarantee that says what tested it. A client library has a table of its own."""
+def is_of_simulation(claims: Iterable[Claim]) -> bool:
+    """Return whether these are the claims of a simulated cluster with Fencepost's own clients."""
+    return {*INVARIANTS, ClaimKind.REPLICATED_LOGS} <= {claim.kind for claim in leading(claims)}
+
+
+def essential(claims: Iterable[Claim], asked: Collection[ClaimKind]) -> list[Claim]:
+    """Return the guarantees of a simulation that need no --verbose.
+
+    These are the invariants, those that the user has added or `asked` about, and a recovery that was not checked.
+    """
+    kinds = (*INVARIANTS, ClaimKind.PROCEDURE, ClaimKind.USER_RULE, *asked)
+    return [claim for claim in leading(claims) if claim.kind in kinds or claim.outcome == Outcome.NOT_CHECKED]
+
+
+def add_guarantees(
+    screen: Screen, claims: Sequence[Claim], has_faults: bool, in_pytest: bool = False, is_brief: bool = False
+) -> None:
+    """Add a line for each guarantee that says what tested it. A client library has a table of its own.
+
+    is_brief: leave out the counts of comparisons, and what became of the data that was not lost.
+    """
     shown = [claim for claim in claims if claim.kind != ClaimKind.CLIENT_LIBRARY]
     width = max([_TITLE, *(len(claim.title) for claim in shown)])
-    has_failover = any(claim.counts[Count.CHALLENGES] for claim in shown if claim.kind == ClaimKind.SINGLE_CONTROLLER)
     for claim in shown:
-        words = claim_words(claim, has_faults, in_pytest)
-        if in_pytest and claim.kind == ClaimKind.EPOCH_FENCING and claim.counts[Count.CHALLENGES] and not has_failover:
-            words += "; not tried with a replaced controller"
+        words = claim_words(claim, has_faults, in_pytest, is_brief)
         screen.heading(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
         if claim.kind == ClaimKind.METADATA_CONSISTENCY:
-            status, evidence = linearizability(shown)
+            status, evidence = linearizability(shown, is_brief)
             words = evidence if status == "held" else f"{status}: {evidence}"
             screen.heading(f"  {LINEARIZABILITY:<{width}}  {words}", hang=_TITLE + 4)
 
 
-def linearizability(claims: Iterable[Claim]) -> tuple[str, str]:
+def linearizability(claims: Iterable[Claim], is_brief: bool = False) -> tuple[str, str]:
     """Return the status and the evidence of the searches for linearizations, which are part of several claims."""
     searched = [claim for claim in claims if claim.counts[Count.LINEARIZED_KEYS]]
     operations, keys, violated = (
         sum(claim.counts[what] for claim in searched)
         for what in (Count.LINEARIZED_OPERATIONS, Count.LINEARIZED_KEYS, Count.NOT_LINEARIZABLE)
     )
-    size = f"{count(operations, 'operation')} on {count(keys, 'key')}"
+    size = f"{count(operations, 'operation')} on {'metadata and offsets' if is_brief else count(keys, 'key')}"
     if violated:
         return "violated", f"{count(violated, 'key')} with a violation, of {size}"
     if any(claim.gaps for claim in searched):
@@ -119,13 +140,11 @@ def invariant_lines(claims: Sequence[Claim]) -> list[str]:
     is_incomplete = any(claim.gaps for claim in claims if claim.kind == ClaimKind.COMPLETE_RUN)
     titles: dict[str, list[str]] = {}
     for claim in invariants:
-        if claim.status == Status.VIOLATED:
-            outcome = "violated"
-        elif claim.status == Status.OPEN or is_incomplete:
-            outcome = "not checked"
-        else:
-            outcome = "not tried" if why_untried(claim, faults_in(claims) > 0) else "held"
-        titles.setdefault(outcome, []).append(claim.title)
+        outcome = Outcome.NOT_CHECKED if is_incomplete and not claim.violations else claim.outcome
+        title = claim.title
+        if outcome == Outcome.HELD and claim.stale_requests:
+            title += f" ({joined(_epochs(claim, were_tried=True))} epochs)"
+        titles.setdefault(outcome.words, []).append(title)
     return [f"{outcome}: {', '.join(names)}" for outcome, names in titles.items()]
 
 
@@ -133,9 +152,10 @@ def why_untried(claim: Claim, has_faults: bool) -> str | None:
     """Return why nothing could have broken a claim that has held or is waived, or None if something could have."""
     if claim.status == Status.WAIVED:
         return _waiver_reasons(claim) or "nothing to compare"
-    is_about_writes = claim.kind in (ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.COMMITTED_OFFSETS)
-    if is_about_writes and not claim.counts[Count.ACKNOWLEDGED]:
+    if claim.kind in OF_COMMITTED_DATA and not claim.counts[Count.ACKNOWLEDGED]:
         return f"none was acknowledged to {'your program' if is_of_program(claim) else 'a client of Fencepost itself'}"
+    if claim.kind in OF_COMMITTED_DATA and claim.counts[Count.ACKNOWLEDGED] == claim.counts[Count.NOT_READ]:
+        return "none could be read back"
     if claim.kind == ClaimKind.TRANSACTIONS and not (claim.counts[Count.COMMITTED] or claim.counts[Count.ABORTED]):
         return "no transaction was counted as committed or aborted"
     if _was_challenged(claim, has_faults):
@@ -150,14 +170,22 @@ def _waiver_reasons(claim: Claim) -> str:
 def _was_challenged(claim: Claim, has_faults: bool) -> bool:
     # None means that this claim does not count its challenges. Then any fault is taken as one.
     challenges = claim.counts.get(Count.CHALLENGES)
-    return bool(challenges or claim.counts[Count.EXPECTED_LOSSES] or (has_faults and challenges is None))
+    return bool(
+        challenges or claim.by_design or claim.counts[Count.EXPECTED_LOSSES] or (has_faults and challenges is None)
+    )
 
 
-def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str:
-    """Return what tested a claim that has held or is waived: "held through 41 elections", "not tried: no failover"."""
+def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_brief: bool = False) -> str:
+    """Return what tested a claim that has held or is waived: "held through 17 failovers", "not tried: no failover"."""
+    if claim.outcome == Outcome.NOT_CHECKED and claim.by_design:
+        return f"not checked where {' or '.join(map(causes.reason_words, claim.by_design))}"
+    if is_brief and claim.kind in OF_COMMITTED_DATA:
+        return _data_words(claim, has_faults)
     if claim.status == Status.WAIVED and not claim.counts[Count.ACKNOWLEDGED]:
         return f"not tried: {_waiver_reasons(claim) or 'nothing to compare' + operations_advice(claim, in_pytest)}"
-    words = _held_words(claim)
+    words = _held_words(claim, is_brief)
+    if claim.by_design and not claim.counts[Count.EXPECTED_LOSSES] and not is_of_program(claim):
+        words = f"{words}; {_ONLY_BY_DESIGN}" if claim.counts[Count.ACKNOWLEDGED] else _ONLY_BY_DESIGN
     if allowed := claim.waivers[causes.ALLOWED.name]:
         words += f", {count(allowed, 'finding')} allowed"
     if _was_challenged(claim, has_faults):
@@ -170,15 +198,51 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str:
     return f"{words}; {untried}" if claim.counts[Count.ACKNOWLEDGED] else untried
 
 
-def _held_words(claim: Claim) -> str:
+def _data_words(claim: Claim, has_faults: bool) -> str:
+    """Say how many records or commits were lost, and how many that should still exist were not read back."""
+    counts = claim.counts
+    if not counts[Count.ACKNOWLEDGED]:
+        return _ONLY_BY_DESIGN if claim.by_design else "not tried: none was acknowledged to a client"
+    checked, lost = counts[Count.ACKNOWLEDGED] - counts[Count.NOT_READ], counts[Count.EXPECTED_LOSSES]
+    things = count(checked, "commit" if claim.kind == ClaimKind.COMMITTED_OFFSETS else "record")
+    if lost:
+        words = f"{lost:,} of {things} lost by design"
+    elif claim.by_design:
+        words = f"none of {things} is missing, but see `by design`"
+    elif why := why_untried(claim, has_faults):
+        words = f"{things} kept; not tried: {why}" if checked else f"not tried: {why}"
+    else:
+        words = f"held: none of {things} was lost"
+    unread = counts[Count.NOT_READ] - claim.waivers[causes.DELETED_TOPIC.name]
+    return f"{words}; {unread:,} more not read" if unread > 0 and checked else words
+
+
+def _epochs(claim: Claim, were_tried: bool) -> list[str]:
+    return [kind for kind in MAIN_EPOCHS if bool(claim.stale_requests[kind]) == were_tried]
+
+
+def _fencing_words(claim: Claim, is_brief: bool) -> str:
+    """Say for which kinds of epoch a stale request was refused, and for which none came."""
+    if not claim.stale_requests:  # the result of an earlier release
+        return f"{count(claim.counts[Count.CHALLENGES], 'stale request')} refused, of unknown kinds of epoch"
+    counted = [f"{number:,} {kind}" for kind, number in claim.stale_requests.items() if number]
+    untried = _epochs(claim, were_tried=False)
+    return (
+        f"held for {joined(_epochs(claim, were_tried=True))} epochs"
+        + (f"; not tried for {joined(untried)} epochs" if untried else "")
+        + ("" if is_brief else f" (stale requests refused: {', '.join(counted)})")
+    )
+
+
+def _held_words(claim: Claim, is_brief: bool) -> str:
     counts = claim.counts
     match claim.kind:
         case ClaimKind.PROCEDURE:
             return f"{count(counts[Count.CHALLENGES], 'step')}, ending in one working cluster"
-        case ClaimKind.SINGLE_CONTROLLER if counts[Count.ELECTIONS]:
-            return f"held through {count(counts[Count.ELECTIONS], 'election')}"
-        case ClaimKind.EPOCH_FENCING if refused := counts[Count.CHALLENGES]:
-            return f"held; {count(refused, 'stale request')} {'was' if refused == 1 else 'were'} refused"
+        case ClaimKind.SINGLE_CONTROLLER if counts[Count.CHALLENGES]:
+            return f"held through {count(counts[Count.CHALLENGES], 'failover')}"
+        case ClaimKind.EPOCH_FENCING if counts[Count.CHALLENGES]:
+            return _fencing_words(claim, is_brief)
         case ClaimKind.COMMITTED_OFFSETS if counts[Count.ACKNOWLEDGED]:
             return f"{count(counts[Count.ACKNOWLEDGED], 'commit')}, {_balance_words(claim)}"
         case ClaimKind.ACKNOWLEDGED_RECORDS if counts[Count.ACKNOWLEDGED]:
@@ -187,6 +251,12 @@ def _held_words(claim: Claim) -> str:
             return "not tried: none was acknowledged to a client"
         case ClaimKind.TRANSACTIONS if counts[Count.COMMITTED] or counts[Count.ABORTED]:
             return f"held for {counts[Count.COMMITTED]:,} committed and {counts[Count.ABORTED]:,} aborted"
+        case ClaimKind.METADATA_CONSISTENCY if is_brief and Count.RESTARTS in counts:
+            events = {"failover": counts[Count.FAILOVERS], "restart": counts[Count.RESTARTS]}
+            of_nodes = joined(count(number, noun) for noun, number in events.items() if number)
+            return f"held through {of_nodes or count(counts[Count.CHALLENGES], 'leader change')}"
+        case ClaimKind.SHARE_GROUPS if is_brief:
+            return "held"
         case ClaimKind.METADATA_CONSISTENCY:
             aside = sum(checks.compared for rule, checks in claim.rules.items() if rule in OF_ACLS_AND_SESSIONS)
             return f"held in {count(claim.comparisons - aside, 'comparison')}"

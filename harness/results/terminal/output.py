@@ -5,19 +5,21 @@ The `add_` functions put rows on a screen. The `print_` functions print at once.
 
 import shlex
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fencepost.checkers.core.claims import Claim, Count
+from fencepost.checkers.core.claims import Claim, ClaimKind, Count
 from fencepost.checkers.core.plugin_claims import WAIVED, plugin_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
+from fencepost.checkers.policy.causes import MAJORITY_LOST
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
-from fencepost.harness.results.analysis.outages.totals import Downtime
+from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats, outage_words
 from fencepost.harness.results.runs.report import RunReport
-from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed
@@ -30,6 +32,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
+from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
@@ -72,6 +75,7 @@ def print_run(
     effects: Sequence[FaultEffect] | None = None,
     figures: Mapping[str, Sequence[str]] | None = None,
     is_generated: bool = False,
+    given: "RunSpec | None" = None,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
@@ -80,14 +84,20 @@ def print_run(
     effects: if the user has written the faults, what they did.
     figures: further lines about a real cluster, by label.
     is_generated: the user has added nothing to the run.
+    given: the spec as the user has given it, before the seed completed it.
     """
     screen, verdict = Screen(verbose=verbose), report.verdict
-    add_verdict(screen, report)
+    given = given or result.spec
+    add_verdict(screen, report, asked=asked_guarantees(given))
     if effects is not None:
         screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
         add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
+    if cluster is not None and is_brief(screen, verdict, result.claims):
+        _add_passed_run(screen, result, report, cluster, given)
+        screen.show()
+        return
     with screen.verbose_if(verdict == "invalid"):
         screen.extend(setup or Screen())
         _add_run(screen, result, with_nodes=cluster is None or not cluster.is_own)
@@ -102,6 +112,42 @@ def print_run(
         add_own_failure(screen, report.run_directory)
     guarantees.add_rule_table(screen, result.claims)
     screen.show()
+
+
+def asked_guarantees(spec: "RunSpec") -> list[ClaimKind]:
+    """Return the guarantees that a spec's workload can be about, if the user has chosen or written that workload."""
+    return [ClaimKind.TRANSACTIONS, ClaimKind.SHARE_GROUPS] if spec.workload_kind or spec.workload else []
+
+
+def is_brief(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> bool:
+    """Return whether a result takes the short form: that of a simulation which has passed, without --verbose."""
+    return verdict == "valid" and not screen.verbose and guarantees.is_of_simulation(claims)
+
+
+def _add_passed_run(
+    screen: Screen, result: "RunResult", report: RunReport, cluster: "ClusterUnderTest", given: "RunSpec"
+) -> None:
+    """Add what was simulated and where the details are. Written faults and steps also get their downtime."""
+    assert report.run is not None
+    if result.header.steps or not all(fault.is_generated for fault in result.spec.schedule):
+        add_downtime_in_use(screen, result.away, cluster.times_divided_by)
+        screen.listed("fenced", shortened(list(report.run.fenced), "request", verbose=False))
+    screen.listed("migration", sorted(result.coverage.migrations))
+    add_simulated(screen, cluster, count(result.spec.shape.brokers, "broker"), given)
+    screen.command("replay", report.replay or "")
+    if report.run_directory is not None:
+        screen.command("details", f"fencepost report {shlex.quote(report.run_directory)}")
+
+
+def add_simulated(screen: Screen, cluster: "ClusterUnderTest", nodes: str, given: "RunSpec") -> None:
+    """Add the release and the model in one line. What the user has chosen in `given` is described in full."""
+    if cluster.is_own or given.release is not None or cluster.model is None or cluster.model.is_as_released:
+        add_cluster(screen, cluster)
+        add_model(screen, cluster, "valid")
+        return
+    planted = f", but with {joined(given.bugs)}" if given.bugs else ""
+    _, *of_user = cluster.lines(with_generated=False)
+    screen.listed("simulated", [f"{cluster.title}, {nodes}, most known bugs fixed{planted}", *of_user])
 
 
 def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
@@ -172,6 +218,11 @@ def add_downtime(screen: Screen, downtime: Downtime, times_divided_by: int) -> N
     screen.listed("downtime", lines[1:])
 
 
+def add_downtime_in_use(screen: Screen, stats: OutageStats, times_divided_by: int) -> None:
+    """Add the longest outage that a client could notice, if there was one."""
+    screen.listed("downtime", [outage_words(stats.worst_in_use, times_divided_by)] if stats.worst_in_use else [])
+
+
 def add_caveats(screen: Screen, verdict: Verdict, label: str, lines: Iterable[str], style: str = "") -> None:
     """Add lines that qualify a verdict. Beside a violation, only notes and warnings need no --verbose."""
     with screen.verbose_if(verdict == "invalid" and label not in ("note", "warning")):
@@ -236,21 +287,28 @@ def print_verdict(page: Printer, report: RunReport, verbose: bool = False, label
     screen.show()
 
 
-def add_verdict(screen: Screen, report: RunReport, label: str = "", shown_by: str = "results.json has them") -> None:
+def add_verdict(
+    screen: Screen,
+    report: RunReport,
+    label: str = "",
+    shown_by: str = "results.json has them",
+    asked: Collection[ClaimKind] = (),
+) -> None:
     """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict.
 
     shown_by: where the user finds all violations.
+    asked: the guarantees that the user's workload is about.
     """
     violations, verdict = lowest_first(report.violations), report.verdict
     broken = f"  {rules_words(violations)}" if violations else ""
     claims = report.claims or ()
     shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
-    shown += guarantees.unchecked_words(claims) if shown else ""
+    shown += totals.loss_words(guarantees.leading(claims)) + guarantees.unchecked_words(claims) if shown else ""
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
     changed = changed_words(report.plugins) + waived_words(claims)
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
-    add_guarantees(screen, verdict, claims)
+    add_guarantees(screen, verdict, claims, asked)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         is_repeated = violation.rule in rules(violations[:position])
         add_message(screen, violation, Shown.VERBOSE if is_repeated else Shown.ALWAYS)
@@ -263,18 +321,26 @@ def add_verdict(screen: Screen, report: RunReport, label: str = "", shown_by: st
     if verdict != "valid":
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("invariants", guarantees.invariant_lines(claims))
-    add_tolerated(screen, verdict, report.losses_by_design)
-    add_unchecked(screen, verdict, claims)
+    if is_brief(screen, verdict, claims):
+        screen.listed("by design", totals.by_design_lines(claims))
+        stranded = LEADER_ELECTED.name, MAJORITY_LOST.name
+        screen.listed("quorum", [one.message for one in report.losses_by_design if (one.rule, one.reason) == stranded])
+    else:
+        add_tolerated(screen, verdict, report.losses_by_design)
+        add_unchecked(screen, verdict, claims)
     add_comparison(screen, report.baseline, bool(violations))
 
 
-def add_guarantees(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
+def add_guarantees(
+    screen: Screen, verdict: Verdict, claims: Sequence[Claim], asked: Collection[ClaimKind] = ()
+) -> None:
     """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
     if verdict == "valid":
-        shown = guarantees.leading(claims)
+        brief = is_brief(screen, verdict, claims)
+        shown = guarantees.essential(claims, asked) if brief else guarantees.leading(claims)
         if screen.verbose:
             shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
-        guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0)
+        guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0, is_brief=brief)
         screen.listed("plugin", plugin_lines(claims))
 
 

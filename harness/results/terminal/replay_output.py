@@ -34,7 +34,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
     shows_stored = result.verdict == "unknown"
     return {
         "verdict": result.verdict,
-        "identical": result.verdict == "valid",
+        "identical": result.is_identical,
         "run_verdict": result.run_verdict,
         "rules": rules(result.violations),
         "program": result.program,

@@ -9,7 +9,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.plugin_claims import WAIVED
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, reason_words
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.fault_families import FAMILIES, family_of
 from fencepost.histories.text.plurals import count
 
@@ -37,6 +39,27 @@ def hit_lines(by_kind: Mapping[str, Mapping[str, int]]) -> list[str]:
 def loss_lines(claims: Sequence[Claim]) -> list[str]:
     """Return a line for each reason for which records or commits were lost by Kafka's design."""
     return [f"{', '.join(amounts)}: {reason_words(reason)}" for reason, amounts in losses_by_reason(claims).items()]
+
+
+def by_design_lines(claims: Sequence[Claim]) -> list[str]:
+    """Return a line for each reason for which data was lost, or another guarantee broken, by Kafka's design."""
+    lost, broken = losses_by_reason(claims), dict[str, list[str]]()
+    for claim in claims:
+        if claim.kind == ClaimKind.RECOVERY:
+            continue
+        for reason in claim.by_design:
+            # The headline names waived rules, and a loss has a line of its own.
+            if reason not in (*lost, WAIVED) and not (lost and reason == LOST_WITH_LOG.name):
+                broken.setdefault(reason, []).append(claim.title)
+    return [*loss_lines(claims), *(f"{joined(titles)}: {reason_words(reason)}" for reason, titles in broken.items())]
+
+
+def loss_words(claims: Sequence[Claim]) -> str:
+    """Return what the first line of a valid result adds for the cluster's losses by design, or nothing."""
+    of_cluster = [claim for claim in claims if not claim.subject]
+    if amounts := [count(claim.losses.total(), _NOUNS[claim.kind]) for claim in of_cluster if claim.losses]:
+        return f"; {joined(amounts)} lost by design"
+    return "; a guarantee was broken by design" if by_design_lines(of_cluster) else ""
 
 
 def losses_by_reason(claims: Sequence[Claim]) -> dict[str, list[str]]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.result import RunResult
@@ -92,10 +92,8 @@ class CaseRun:
         name_flaws(result, hints=Hints(run.execution.acts, self.earlier_flaws))
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):
-            outcome.verdict = UNKNOWN
-            outcome.gaps = [
-                Gap(GapKind.NOT_CHECKED, "a copy of the run did not pass, and its replay took another course")
-            ]
+            why = "a copy of the run did not pass, and its replay took another course"
+            return outcome.undecided([Gap(GapKind.NOT_CHECKED, why)])
         return outcome
 
     def _in_copy(self, run: SpecRun) -> SeedOutcome:
@@ -115,8 +113,8 @@ class CaseRun:
             is_fired = len(self.beginning.spec.schedule) in injected_faults(result.events)
             # The case without a fault shows whether the schedule's own faults can be injected at all.
             gaps = [_DISPLACED if gap.kind.reported == GapKind.FAULT_MISSED else gap for gap in outcome.gaps]
-            outcome.gaps = list(dict.fromkeys(gaps if is_fired else [_NOT_FIRED, *gaps]))
-            outcome.verdict = result.verdict if is_fired or result.verdict != VALID else UNKNOWN
+            if gaps or not is_fired:
+                outcome = outcome.undecided(list(dict.fromkeys(gaps if is_fired else [_NOT_FIRED, *gaps])))
             outcome.result = outcome.result if self.config.stores(outcome) else None
         return outcome
 

@@ -340,6 +340,7 @@ class Execution:
         begun = sum((Counter(client.begun) for client in self.cluster.clients), Counter[str]())
         self.header.begun_operations = dict(begun)
         self.header.stale_requests = self.cluster.witness.stale_requests
+        self.header.refused_requests = dict(self.cluster.witness.refused)
         self.header.late_answers = sum(node.late_answers for node in self.cluster.servers.values())
         self.header.fired_faults = sorted(self.injector.fired)
 

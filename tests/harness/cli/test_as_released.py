@@ -8,11 +8,14 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 
+from fencepost.checkers.core.decision import verdict_of
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.results.runs.loading import load_run
+from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.report_json import report_to_data
-from fencepost.harness.results.runs.run_report import report_of
+from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws
@@ -124,6 +127,13 @@ def test_a_flaw_that_only_the_model_shows_counts_only_on_request(doubts_model: b
         verdict,
         {"LATE-HEARTBEAT"},
     )
+
+
+def test_run_check_and_report_agree_about_a_doubted_flaw(tmp_path: Path) -> None:
+    result = run(as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model=True))
+    directory = store_run(result, tmp_path)
+    for report in (report_of(result), recheck(directory).report, load_run(directory).report):
+        assert (report.verdict, verdict_of(report.claims), bool(report.violations)) == ("unknown", "unknown", True)
 
 
 def test_no_flaw_is_blamed_for_another_bug_and_that_failure_comes_first(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -159,7 +160,7 @@ def test_names_complete_by_tab(
 def test_the_names_of_a_schedule_are_listed(fencepost: Command, what: str, line: str) -> None:
     code, out, _ = fencepost("faults", what)
     assert code == 0
-    assert f"\n  {line} " in out
+    assert re.search(rf"\n  {line}\b", out)
     code, out, _ = fencepost("faults", what, "--json", "--mode", "kraft")
     rows = json.loads(out)
     assert all(row["meaning"] and "kraft" in row["modes"] for row in rows)

@@ -48,8 +48,8 @@ def virtual(how, *options):
 def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     run = ("run", "--workload", "transactions", "--duration", "2s", "--topic-config", "preallocate=true")
     out = lines(0, *run)
-    assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ elections? epoch fencing", out)
-    assert re.search(r"acknowledged records [1-9]\d* written, .* transactions held for [1-9]\d* committed", out)
+    assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ failovers? epoch fencing", out)
+    assert re.search(r"acknowledged records .*[1-9]\d* records.* transactions held for [1-9]\d* committed", out)
     assert re.search(r"not modelled \(accepted, without effect\): preallocate ", out)
     lines(0, "replay")
 
@@ -64,7 +64,10 @@ def test_generated_settings_and_skipped_faults_need_verbose(lines):
 
 
 def test_a_valid_campaign(lines):
-    assert re.search(r"acknowledged records [1-9]\d* written", lines(0, "campaign", "--mode", "zk", *ONE_SEED))
+    short, whole = (lines(0, "campaign", "--mode", "zk", *ONE_SEED, *more) for more in ((), ("--verbose",)))
+    assert re.search(r"acknowledged records \D*[1-9].* simulated Kafka 3.9.* details store/", short)
+    for words in (" comparisons", " read back", " untested ", " replicated logs "):
+        assert (words in short, words in whole) == (False, True)
 
 
 @pytest.mark.soak

@@ -228,7 +228,7 @@ def _fail(why: str, options: ClientOptions) -> int:
     from fencepost.harness.runtime.text.printer import Printer
 
     conclusion = Conclusion.of([Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.COMMAND_FAILED, why)])])
-    report = RunReport(conclusion.verdict).set_conclusion(conclusion)
+    report = RunReport(conclusion.verdict).with_conclusion(conclusion)
     if options.as_json:
         output.print_json(report_to_data(report) | Table([]).to_data())
     else:

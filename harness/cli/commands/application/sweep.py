@@ -149,7 +149,7 @@ def _add_rows(done: Campaign, grid: Grid, conclusion: Conclusion, screen: Screen
         add_durations(screen, about)
     screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cases], Shown.VERBOSE)
     if done.page is not None:
-        screen.path("page", done.page)
+        screen.path("details", done.page)
     if done.can_resume:
         screen.heading("Cases are left. To continue, repeat the command with --resume.")
 

@@ -1,8 +1,6 @@
 """The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next.
 
-This module only presents the `SeedOutcome` of each run on the terminal. Its lines are
-added to a `Screen`, each with a `Rank`. The screen leaves out the lowest ranks until the rest fits, unless `--verbose`
-is given.
+This module only presents the `SeedOutcome` of each run on the terminal.
 
 A campaign may also test a user's program or real servers instead of the simulated clients. With `--bug`, the
 *sought* rules are those that must catch that bug.
@@ -125,24 +123,14 @@ def print_campaign(
     if has_written_faults:
         screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
         output.add_written_notes(screen, campaign.config.spec)
-    with screen.verbose_if(campaign.verdict == "invalid"):
-        screen.listed(
-            "checked",
-            [checked_words(campaign.coverage.checked)],
-            Shown.VERBOSE if campaign.verdict == "valid" else Shown.ALWAYS,
-        )
-        screen.listed("faults", totals.fault_lines(campaign.coverage.faults))
-        screen.listed("runs", [runs_words(campaign)])
-        screen.listed("branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [])
-        output.add_cluster(screen, cluster)
-        first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
-        screen.listed("coverage", [first], Shown.VERBOSE)
-        screen.listed("coverage", others, Shown.VERBOSE)
-        _add_untested(screen, campaign)
-        ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
-        screen.listed("migration", [ends] if ends else [])
-        output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
-    output.add_model(screen, cluster, campaign.verdict)
+    if output.is_brief(screen, campaign.verdict, campaign.conclusion().claims):
+        if has_written_faults or campaign.config.spec.procedure:
+            output.add_downtime_in_use(screen, campaign.downtime, cluster.times_divided_by)
+        _add_branches_and_migrations(screen, campaign)
+        screen.listed("runs", [runs_words(campaign)] if campaign.resumed or campaign.workers else [])
+        output.add_simulated(screen, cluster, cluster.nodes, campaign.config.spec)
+    else:
+        _add_coverage(screen, campaign)
     add_last_details(screen, campaign)
     crashed = [one for one in campaign.outcomes.values() if has_crashed(one.gaps)]
     if (campaign.verdict == "invalid" or crashed) and is_all_generated(campaign.config.spec, cluster):
@@ -151,6 +139,33 @@ def print_campaign(
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show()
+
+
+def _add_coverage(screen: Screen, campaign: Campaign) -> None:
+    """Add the faults, the cluster and the downtime of the runs, and what they did not reach."""
+    cluster = campaign.cluster
+    with screen.verbose_if(campaign.verdict == "invalid"):
+        screen.listed(
+            "checked",
+            [checked_words(campaign.coverage.checked)],
+            Shown.VERBOSE if campaign.verdict == "valid" else Shown.ALWAYS,
+        )
+        screen.listed("faults", totals.fault_lines(campaign.coverage.faults))
+        screen.listed("runs", [runs_words(campaign)])
+        _add_branches_and_migrations(screen, campaign)
+        output.add_cluster(screen, cluster)
+        first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
+        screen.listed("coverage", [first], Shown.VERBOSE)
+        screen.listed("coverage", others, Shown.VERBOSE)
+        _add_untested(screen, campaign)
+        output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
+    output.add_model(screen, cluster, campaign.verdict)
+
+
+def _add_branches_and_migrations(screen: Screen, campaign: Campaign) -> None:
+    screen.listed("branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [])
+    ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
+    screen.listed("migration", [ends] if ends else [])
 
 
 def _add_untested(screen: Screen, campaign: Campaign) -> None:
@@ -210,7 +225,8 @@ def add_verdict(
         _add_failures_as_released(screen, campaign, smallest)
     else:
         _add_failures(screen, campaign, smallest)
-    output.add_guarantees(screen, verdict, conclusion.claims)
+    asked = output.asked_guarantees(campaign.config.spec) if campaign.config.is_simulation else []
+    output.add_guarantees(screen, verdict, conclusion.claims, asked)
     _add_unknown(screen, campaign)
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
     screen.listed("plugin", [gap.message for gap in of_failures if gap.kind in OF_PLUGINS][:1])
@@ -220,6 +236,9 @@ def add_verdict(
     add_comparison(screen, campaign.comparison, verdict == "invalid", partial(_rerun, campaign))
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
+    if output.is_brief(screen, verdict, conclusion.claims):
+        screen.listed("by design", totals.by_design_lines(conclusion.claims))
+        return
     if verdict != "invalid":
         screen.listed("lost", totals.loss_lines(conclusion.claims))
     if screen.verbose:
@@ -240,7 +259,7 @@ def add_last_details(screen: Screen, campaign: Campaign) -> None:
     screen.listed("digest", [campaign.digest], Shown.VERBOSE)
     screen.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [], Shown.VERBOSE)
     if campaign.page is not None:
-        screen.path("page", campaign.page)
+        screen.path("details", campaign.page)
     if campaign.deaths:
         again = f", and tried {joined(campaign.retried[:MAX_SEEDS])} again" if campaign.retried else ""
         screen.heading(f"{count(campaign.deaths, 'worker')} died; new ones took over{again}", style="yellow")
@@ -399,7 +418,8 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
         words += f" (in {idle} more, a rule of yours compared nothing)"
     if idle := campaign.series.set_aside[GapKind.IDLE_WORKLOAD]:
         words += f" (in {idle} more, your operations achieved nothing)"
-    return f"{words}: {bugs} was not caught" if campaign.config.sought else words
+    words += f": {bugs} was not caught" if campaign.config.sought else ""
+    return words + totals.loss_words(guarantees.leading(conclusion.claims))
 
 
 def _add_next(screen: Screen, campaign: Campaign) -> None:

@@ -87,6 +87,8 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     if spec.plugins:
         files = joined(plugin.file for plugin in spec.plugins)
         overview.setup.append("; ".join([f"Plugin: {files}", *plugin_lines(campaign.conclusion().claims)]))
+    downtime = campaign.downtime.summary().lines(verbose=True, times=cluster.times_divided_by)
+    overview.setup += [f"Longest outages: {'; '.join(downtime[1:])}"] if downtime else []
     overview.baseline = campaign.comparison
     overview.notes += cluster.surprises
     overview.times_divided_by = cluster.times_divided_by

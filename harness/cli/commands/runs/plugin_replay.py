@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.checked_run.explanation import explain
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.loading import stored_report
@@ -53,9 +53,8 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
     stored_rules = {violation.rule for violation in compared.report.violations}
     remains, outcome = _outcome(stored_rules, result)
-    # An added rule can fail on an identical history, and must not end in exit code 0.
-    has_new_failure = any(violation.rule not in stored_rules for violation in violations_of(result.results))
-    exit_code = EXIT_CODES["unknown" if has_new_failure else compared.verdict]
+    compared = replace(compared, gaps=_new_problems(stored_rules, result))
+    exit_code = EXIT_CODES[compared.verdict]
     if as_json:
         output.print_json(
             {**replay_data(compared), "failure_remains": remains, "with_plugins": report_to_data(report_of(result))}
@@ -73,6 +72,13 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
     screen.command("store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins)}")
     screen.show()
     return exit_code
+
+
+def _new_problems(stored_rules: set[str], result: RunResult) -> list[Gap]:
+    """Return why an identical history is no pass: an added rule can fail on it, or leave it unchecked."""
+    rules = dict.fromkeys(violation.rule for violation in violations_of(result.results))
+    broken = [Gap(GapKind.NOT_CHECKED, f"{rule} breaks too") for rule in rules if rule not in stored_rules]
+    return [*broken, *result.gaps]
 
 
 def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, str]:

@@ -37,6 +37,9 @@ def run(options: SimulationOptions) -> int:
     \b
     fencepost run --seed 7
     fencepost run --fault "pause active-controller for 20s"
+    fencepost run --fault "partition broker 1 from controllers"
+    fencepost run --fault "kill 2 controllers at 3s for 1s..4s"
+    fencepost run --fault "delay from leader orders-0 to brokers 2,3 by 300ms"
     fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
     """
     from fencepost.harness.run_options.run_spec import build_spec
@@ -90,7 +93,14 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
         shown = effects if run_options.has_written_faults else None
         is_generated = is_all_generated(spec, cluster)
         output.print_run(
-            result, report, options.verbose, cluster, run_options.caveats, effects=shown, is_generated=is_generated
+            result,
+            report,
+            options.verbose,
+            cluster,
+            run_options.caveats,
+            effects=shown,
+            is_generated=is_generated,
+            given=spec,
         )
     output.warn_unstored([report.unstored])
     notes = run_options.all_notes(cluster)

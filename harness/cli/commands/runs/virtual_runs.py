@@ -152,13 +152,7 @@ def _compare(
         compared = replays.replay(run_dir, watch, result.run)
         where = time.difference(run_dir, result)
     code = _compare_code(time, command, compared.model)
-    is_explained = code != replays.SAME or compared.model != replays.SAME
-    if where is None:
-        verdict = "valid"
-    elif is_explained:
-        verdict = "unknown"
-    else:
-        verdict = "invalid"
+    verdict = replays.conclusion_of_replay(where is None, code == compared.model == replays.SAME).verdict
     if as_json:
         gaps = [gap.to_json() for gap in result.report.gaps]
         again: dict[str, Any] = {"verdict": result.verdict, "violations": result.report.violations, "gaps": gaps}

@@ -1,6 +1,6 @@
 """Downtime statistics for one run or many: the median and the worst outage, by service and by fault."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from itertools import accumulate
 from typing import Any, NamedTuple, Self
@@ -13,6 +13,7 @@ from fencepost.harness.results.analysis.outages.measurement import (
     WRITES,
     Outage,
 )
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import rough_duration
 
 #: service -> (its label, the sentence for one outage)
@@ -34,17 +35,27 @@ class OutageStats:
 
     lengths_us: service -> fault -> length -> the number of outages.
     worst: the longest outage of each service.
+    worst_in_use: the longest of all, without those of topics that no client used.
     """
 
     lengths_us: dict[str, dict[str, dict[int, int]]] = field(default_factory=dict)
     worst: dict[str, Outage] = field(default_factory=dict)
+    worst_in_use: Outage | None = None
 
     @classmethod
-    def of(cls, outages: Iterable[Outage]) -> "OutageStats":
+    def of(cls, outages: Iterable[Outage], used_topics: Container[str] | None = None) -> "OutageStats":
+        """Count the outages of a run. used_topics: None stands for all."""
         stats = cls()
         for outage in outages:
             stats._count(outage.what, outage.fault or NO_FAULT, {outage.length_us: 1})
             stats._update_worst(outage)
+            if (
+                used_topics is None
+                or outage.key is None
+                or outage.what == COORDINATOR
+                or topic_of(outage.key) in used_topics
+            ):
+                stats.worst_in_use = _longer(stats.worst_in_use, outage)
         return stats
 
     def add(self, other: "OutageStats") -> None:
@@ -54,6 +65,7 @@ class OutageStats:
                 self._count(what, fault, lengths_us)
         for outage in other.worst.values():
             self._update_worst(outage)
+        self.worst_in_use = _longer(self.worst_in_use, other.worst_in_use)
 
     def _count(self, what: str, fault: str, lengths_us: dict[int, int]) -> None:
         by_fault = self.lengths_us.setdefault(what, {})
@@ -90,6 +102,10 @@ class OutageStats:
     def to_data(self) -> dict[str, Any]:
         """Return JSON data: for each service the count, the median and the worst outage, overall and by fault."""
         return self.summary().to_data()
+
+
+def _longer(*outages: Outage | None) -> Outage | None:
+    return max(filter(None, outages), key=lambda one: (one.length_us, SERVICES.index(one.what)), default=None)
 
 
 class Lengths(NamedTuple):
@@ -169,10 +185,10 @@ class Downtime:
         scale = ", scaled to your cluster's timeouts" if times > 1 else ""
         outages = [service.worst for service in self.services.values()]
         shown = outages if verbose else [max(reversed(outages), key=lambda outage: outage.length_us)]
-        return [f"median / worst{scale}: {figures}", *(_outage_words(outage, times) for outage in shown)]
+        return [f"median / worst{scale}: {figures}", *(outage_words(outage, times) for outage in shown)]
 
 
-def _outage_words(outage: Outage, times: int) -> str:
+def outage_words(outage: Outage, times: int) -> str:
     """Describe an outage: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration(outage.length_us * times)
     why = ", ".join(text for text in (outage.fault or NO_FAULT, outage.setting) if text)

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Status
+from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Outcome, Status
 from fencepost.checkers.policy.causes import REASONS, reason_words
 from fencepost.checkers.suite.registry import RULES, find_rule
 from fencepost.harness.results.analysis.fault_roles import ROLES
@@ -24,6 +24,7 @@ _INVARIANTS = {
     ClaimKind.SINGLE_CONTROLLER: "At most one controller acts in each epoch.",
     ClaimKind.EPOCH_FENCING: "A request with a stale epoch is refused.",
     ClaimKind.COMMITTED_OFFSETS: "An acknowledged offset commit survives a failover.",
+    ClaimKind.ACKNOWLEDGED_RECORDS: "So does a record that was acknowledged with acks=all.",
     ClaimKind.METADATA_CONSISTENCY: "All nodes get the same state from the same metadata.",
 }
 #: So many seeds are listed for each cause. The grid has the others.
@@ -121,10 +122,14 @@ def _guarantees(claims: Sequence[Claim]) -> dict[str, Any]:
 def _claim(claim: Claim, has_faults: bool) -> dict[str, str]:
     """Return a claim's status with its evidence. A claim that nothing could have broken is not called held."""
     if claim.status == Status.VIOLATED:
-        broken = joined(rule for rule, checks in claim.rules.items() if checks.violated)
+        broken = joined(
+            dict.fromkeys([*(rule for rule, checks in claim.rules.items() if checks.violated), *claim.refuted_by])
+        )
         status, evidence = "violated", count(claim.violations, "violation") + (f" of {broken}" if broken else "")
     elif claim.status == Status.OPEN:
         status, evidence = "unknown", "; ".join(gap.message for gap in claim.gaps) or "nothing was compared"
+    elif claim.outcome in (Outcome.LOST_BY_DESIGN, Outcome.NOT_CHECKED):
+        status, evidence = claim.outcome.words, guarantees.claim_words(claim, has_faults)
     elif (why := guarantees.why_untried(claim, has_faults)) is not None:
         return {"title": claim.title, "status": "not tried", "evidence": why}
     else:

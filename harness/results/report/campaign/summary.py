@@ -8,6 +8,7 @@ from pathlib import Path, PurePath
 from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.decision import verdict_of
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.report.campaign.sweep_grid import SweepGrid
@@ -160,7 +161,9 @@ def read_summary(path: Path, runs: Mapping[str, Path]) -> CampaignSummary:
     seeds = list(map(SeedResult.from_data, data["seeds"]))
     overview = Overview.from_data(data["overview"]) if "overview" in data else _overview_from_seeds(data, seeds, runs)
     claims = [Claim.from_json(claim) for claim in data.get("claims", ())]  # an earlier release stored none
-    return CampaignSummary(path, _verdict_in(data), claims, len(seeds), seeds, overview)
+    stated = _verdict_in(data)
+    verdict = verdict_of(claims) if stated == VALID and claims else stated  # the word alone is not trusted
+    return CampaignSummary(path, verdict, claims, len(seeds), seeds, overview)
 
 
 def _verdict_in(data: Mapping[str, Any]) -> Verdict:

@@ -95,7 +95,7 @@ def test_a_refused_isr_change_may_have_any_epochs_but_a_stale_broker_epoch_is_na
 @pytest.mark.parametrize(
     ("error", "silent", "rules"),
     [
-        (None, {"previous_silent_us": 300_000}, ["EpochFencing"]),
+        (None, {"previous_silent_us": 300_000}, ["LiveSessionKept"]),
         (None, {}, []),
         ("DUPLICATE_BROKER_REGISTRATION", {}, []),
     ],

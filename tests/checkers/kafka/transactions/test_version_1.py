@@ -5,8 +5,8 @@ from checked_history import broken_rules
 from producer_history import HOME, ProducerHistory
 
 from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.kafka.transaction_flaw import known_flaw
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
-from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import FindingBasis

@@ -52,7 +52,7 @@ def test_only_an_invariant_that_could_have_broken_has_held(
         ClaimKind.EPOCH_FENCING, rules={"EpochFencing": checks}, counts=Counter({Count.CHALLENGES: challenges})
     )
     data = data_of(page_of(tmp_path, claims=[claim.to_json()]))
-    assert [card["status"] for card in data["invariants"]] == ["not checked", status, "not checked", "not checked"]
+    assert [card["status"] for card in data["invariants"]] == ["not checked", status, *["not checked"] * 3]
     assert ("held" in str(data["invariants"])) == (status == "held")
     assert ("epoch fencing" in str(data["untried"])) == (status == "not tried")
     assert "outside-the-core" not in str(data)

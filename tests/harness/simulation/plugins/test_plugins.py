@@ -191,6 +191,9 @@ def test_replay_does_not_pass_if_an_added_rule_fails_on_the_same_history(fencepo
     Path("mine.py").write_text(f"from fencepost import user_rule\n@user_rule\n{rule}")
     code, output, _ = fencepost("replay", *MINE)
     assert (code, "identical" in output) == (2, True)
+    Path("mine.py").write_text(Path("mine.py").read_text().replace("False", "1 / 0"))
+    code, output, _ = fencepost("replay", *MINE, "--json")
+    assert (code, json.loads(output)["verdict"], json.loads(output)["identical"]) == (2, "unknown", True)
 
 
 def test_replay_does_not_take_a_waiver_for_a_fix(fencepost: Command) -> None:

@@ -1,0 +1,197 @@
+"""The four invariants, stated on the history of a simulated run.
+
+This is the specification of the checkers, and decides no verdict. It imports none of them, and has no tolerances, so a
+loss by design is a counterexample too. Tests require that the checkers report each counterexample. The converse does
+not hold: the checkers also notice breaches that a run has not turned into a counterexample.
+
+    python -m fencepost.checkers.invariants store/kraft-1
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, FencepostError, InputError
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.history import read_history
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.store import history_file
+from fencepost.histories.text.escaping import printable
+
+E = TypeVar("E", bound=Event)
+
+
+class Counterexample(NamedTuple):
+    """The event with which an invariant is broken, and what is wrong with it.
+
+    read: if `event` acknowledged a write, the read that lacks it.
+    """
+
+    event: Event
+    words: str
+    read: Event | None = None
+
+
+def single_controller(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """At most one process acts as the controller in each controller epoch."""
+    starts = Counter[int]()
+    owners: dict[Hashable, tuple[int, int]] = {}
+    for event in events:
+        if isinstance(event, ev.NodeStarted):
+            starts[event.node] += 1
+        elif isinstance(event, ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest):
+            # In a migration, the quorum and ZooKeeper count their epochs separately.
+            is_of_quorum = event.node in header.controllers and not isinstance(event, ev.ControlRequest)
+            epoch, process = event.controller_epoch, (event.node, starts[event.node])
+            if (owner := owners.setdefault((is_of_quorum or header.mode == "kraft", epoch), process)) != process:
+                yield Counterexample(event, f"node {event.node} acts in epoch {epoch}, as node {owner[0]} did before")
+
+
+def epoch_fencing(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """No node obeys a request whose epoch is older than one that it knows."""
+    for event in events:
+        for name, sent, known in _obeyed_epochs(event):
+            if sent is not None and known is not None and 0 <= sent < known:
+                yield Counterexample(event, f"node {event.node} obeys {name} {sent}, but knows {known}")
+
+
+def _obeyed_epochs(event: Event) -> Iterator[tuple[str, int | None, int | None]]:
+    """Yield each epoch of an obeyed request: its name, the sender's value and the receiver's."""
+    match event:
+        case ev.StaleObeyed():
+            yield event.kind, event.message_epoch, event.seen_epoch
+        case ev.RequestAccepted():
+            yield "controller epoch", event.controller_epoch, event.local_controller_epoch
+            yield "broker epoch", event.broker_epoch, event.local_broker_epoch
+            yield "leader epoch", event.leader_epoch, event.local_leader_epoch
+            yield "producer epoch", event.producer_epoch, event.local_producer_epoch
+            yield "generation", event.generation, event.local_generation
+        case ev.AlterPartition(error=None, unchanged=False):
+            yield "broker epoch", event.broker_epoch, event.current_broker_epoch
+            yield "leader epoch", event.leader_epoch, event.current_leader_epoch
+            yield "partition epoch", event.partition_epoch, event.current_partition_epoch
+        case ev.BrokerHeartbeat(error=None):
+            yield "broker epoch", event.broker_epoch, event.current_broker_epoch
+        case ev.OffsetsAccepted() if event.protocol != "consumer":  # whose epochs fence single partitions (KIP-1251)
+            yield "generation", event.generation, event.current_generation
+
+
+def acknowledged_records(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """A final read returns each earlier record that was acknowledged with acks=all, unless it was deleted."""
+    written = [
+        (write, write.key, record, offset)
+        for _, write in _calls(events, ev.Produce)
+        if write.type == OK and write.acks == ev.ACKS_ALL
+        for offset, record in enumerate(write.records, write.base_offset or 0)
+    ]
+    committed = [(txn, *send) for _, txn in _calls(events, ev.Txn) if txn.type == OK for send in txn.sends]
+    deleted = _deleted_topics(events)
+    for began, read in _calls(events, ev.FinalRead):
+        if read.type != OK or topic_of(read.key) in deleted:
+            continue
+        found = {record for _, record in read.records}
+        # Retention deletes the start of a log, and read_committed ends before an open transaction.
+        is_held_back = read.stable_offset != read.end_offset
+        covered = range(read.log_start_offset or 0, (read.stable_offset or 0) if is_held_back else sys.maxsize)
+        for write, partition, record, offset in (*written, *committed):
+            if partition == read.key and write.index < began.index and (offset or 0) in covered and record not in found:
+                yield Counterexample(write, f"record {record} is not in the final read of {partition}", read)
+
+
+def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """A group's newest coordinator returns the last acknowledged offset, or one that may have come later."""
+    commits: list[tuple[Event, Event, str | None, str, int]] = []
+    for call, answer in _calls(events, ev.CommitOffsets):
+        commits += [(call, answer, call.key, *entry) for entry in (answer.offsets or call.offsets or {}).items()]
+    for start, txn in _calls(events, ev.Txn):
+        commits += [(start, txn, txn.group, *entry) for entry in txn.offsets.items()]
+    # An offset that was deleted or has expired reads as -1.
+    commits += [(one, one, one.key, one.of, -1) for one in events if isinstance(one, ev.Tombstone) and one.of]
+    deleted = _deleted_topics(events)
+    accepted = [event for event in events if isinstance(event, ev.OffsetsAccepted)]
+    for began, read in _calls(events, ev.OffsetFetch):
+        # A deposed coordinator, a fetch without requireStable and a ZooKeeper follower may all lag.
+        epochs = [one.coordinator_epoch for one in accepted if one.key == read.key and one.index < read.index]
+        may_lag = read.coordinator_epoch < max(epochs, default=0) or not began.require_stable or read.zxids is not None
+        if read.type != OK or (may_lag and not isinstance(read, ev.FinalOffsets)):
+            continue
+        for partition, found in read.offsets.items():
+            own = [(call, end, offset) for call, end, *key, offset in commits if key == [read.key, partition]]
+            acknowledged = [one for one in own if one[1].type == OK and one[1].index < began.index]
+            if not acknowledged or topic_of(partition) in deleted:
+                continue
+            last, ok, expected = max(acknowledged, key=lambda one: one[0].index)
+            later = [(call, offset) for call, end, offset in own if end.index > last.index or _is_indeterminate(end)]
+            if found not in [offset for call, offset in later if call.index < read.index]:
+                words = f"group {read.key} committed {expected} for {partition}, but reads {found}"
+                yield Counterexample(ok, words, read)
+
+
+def metadata_consistency(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """Nodes at the same position of the metadata log have the same metadata, and a leader epoch has one leader."""
+    images: dict[Hashable, ev.MetadataApplied] = {}
+    leaders: dict[Hashable, int] = {}
+    for event in events:
+        if isinstance(event, ev.MetadataApplied):
+            first = images.setdefault((event.node in header.zookeepers, event.end_offset), event)
+            if first.digest != event.digest:
+                yield Counterexample(event, f"nodes {first.node} and {event.node} differ at offset {event.end_offset}")
+        elif isinstance(event, ev.LeaderStart):
+            epoch = event.leader_epoch
+            if (leader := leaders.setdefault((event.key, event.topic_id, epoch), event.node)) != event.node:
+                yield Counterexample(event, f"brokers {leader} and {event.node} lead {event.key} in epoch {epoch}")
+
+
+#: By the names of their claims. "No lost committed record or offset" has two statements.
+STATEMENTS: dict[str, Callable[[Header, Sequence[Event]], Iterator[Counterexample]]] = {
+    "single-controller": single_controller,
+    "epoch-fencing": epoch_fencing,
+    "acknowledged-records": acknowledged_records,
+    "committed-offsets": committed_offsets,
+    "metadata-consistency": metadata_consistency,
+}
+
+
+def _calls(events: Sequence[Event], kind: type[E]) -> Iterator[tuple[E, E]]:
+    """Yield the invocation and the last event of each operation of this kind that has not definitely failed."""
+    pending: dict[int | None, E] = {}
+    for event in events:
+        if isinstance(event, kind) and event.type == INVOKE:
+            pending[event.process] = event
+        elif isinstance(event, kind) and (call := pending.pop(event.process, None)) and event.type != FAIL:
+            yield call, event
+    yield from ((call, call) for call in pending.values())
+
+
+def _is_indeterminate(end: Event) -> bool:
+    """Whether a client's request got no response, and so may take effect at any later time."""
+    return end.process is not None and (end.type != OK or (isinstance(end, ev.CommitOffsets) and end.may_act_later))
+
+
+def _deleted_topics(events: Sequence[Event]) -> set[str]:
+    return {event.key for event in events if isinstance(event, ev.DeleteTopic)}
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Print the first counterexample to each statement. Return 1 if there is one, or 254 for bad input."""
+    try:
+        if len(arguments) != 1:
+            raise InputError("give one run directory or history, such as store/kraft-1")
+        history = read_history(history_file(Path(arguments[0])))
+        if history.header.profile is None or history.header.application or not history.finished or history.is_edited:
+            raise InputError(f"{arguments[0]}: this is no whole history of `fencepost run`; use `fencepost check`")
+    except FencepostError as error:
+        print(printable(str(error)), file=sys.stderr)
+        return EXIT_BAD_ARGUMENTS
+    found = {name: next(statement(history.header, history.events), None) for name, statement in STATEMENTS.items()}
+    for name, first in found.items():
+        print(f"{name}: " + (f"event {first.event.index}: {printable(first.words)}" if first else "no counterexample"))
+    return int(any(found.values()))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
