@@ -5,13 +5,14 @@ with one variation, such as one fault less. If it passes, that fault was needed,
 runs begin to differ. A budget of simulation work limits the replay and the experiments.
 """
 
+from fencepost.harness.checked_run.change_blame import blame_changes
 from fencepost.harness.checked_run.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.state_difference import add_state_differences
-from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.explanation import ChangeBlame, Explanation
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -36,11 +37,16 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
         budget = Budget(WORK)
         causes = Causes(result.header, result.events, _trace(result, violation.time_us, budget))
         experiments, untried = _experiments(result, causes, violation, budget)
-        result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried)
+        blame = blame_changes(result, violation.rule)
+        result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried, blame)
 
 
 def explanation(
-    causes: Causes, violation: ReportedViolation, experiments: list[Experiment], untried: int
+    causes: Causes,
+    violation: ReportedViolation,
+    experiments: list[Experiment],
+    untried: int,
+    blame: ChangeBlame | None = None,
 ) -> Explanation:
     """Return the explanation of a violation, with what the experiments have shown."""
     passing = [
@@ -54,7 +60,7 @@ def explanation(
         for experiment in experiments
         if experiment.variation.without is not None
     }
-    steps = causes.steps(violation, passing, needed)
+    steps = causes.steps(violation, passing, needed, blame.needed if blame and not blame.failed_timings else ())
     return Explanation(
         steps,
         is_about_servers=True,
@@ -63,6 +69,7 @@ def explanation(
         untried=untried,
         divergence=causes.divergence(violation, passing),
         difference=violation.explanation.difference,
+        blame=blame,
     )
 
 

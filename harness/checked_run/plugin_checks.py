@@ -38,7 +38,7 @@ def examine_plugins(
     """
     spec, header, events = execution.spec, execution.header, execution.recorder.events
     gaps, baseline = _shared_state_gaps(spec), None
-    with _quietly():
+    with quietly():
         if (repeats or has_failed) and not has_crashed and acts_during_run(spec):
             gaps += _repetition_gaps(spec, events)
         if change_names(spec.plugins) and not has_crashed:
@@ -66,7 +66,7 @@ def add_baseline(result: RunResult, baseline: RunResult) -> None:
 
 
 @contextmanager
-def _quietly() -> Iterator[None]:
+def quietly() -> Iterator[None]:
     """What the plugin prints has been shown once, and the user has stopped at its breakpoints."""
     with redirect_stderr(StringIO()), ignoring_breakpoints():
         yield

@@ -20,7 +20,8 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, Comparison
+from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, clusters_that_ran
@@ -31,7 +32,7 @@ from fencepost.harness.search.broken_rules import Attribution, Breach, BrokenRul
 from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
 from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.fault_families import is_meant_by
@@ -327,7 +328,7 @@ class Campaign:
 
     @property
     def verdict(self) -> Verdict:
-        """`invalid` if any run is invalid; otherwise `valid` only if no claim is open."""
+        """`invalid` if a run or the comparison with the baseline fails; otherwise `valid` only if no claim is open."""
         return self.conclusion().verdict
 
     def conclusion(self) -> Conclusion:
@@ -337,7 +338,15 @@ class Campaign:
             whole.leave_open(Gap(GapKind.UNFINISHED, f"interrupted after {self.runs_words()}"))
         for gap in config.subject.gaps(self):
             whole.leave_open(gap)
-        return self.series.conclude([whole, *self._claims_about_faults()])
+        return self.series.conclude([whole, *self._claims_about_faults(), *self.refuted_by_comparison()])
+
+    def refuted_by_comparison(self) -> list[Claim]:
+        """Return the claims that a change refutes by losing more than its baseline, unless it declares that."""
+        return [
+            Claim(CLAIM_OF_LOSS[measure], refuted_by=Counter([NO_MORE_LOSS]))
+            for measure in self.comparison.greater_losses()
+            if NO_MORE_LOSS not in waived_rules(self.config.plugins)
+        ]
 
     def _claims_about_faults(self) -> list[Claim]:
         """Return the claims that some run has injected a fault, and each kind that `--faults` names."""

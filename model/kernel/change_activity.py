@@ -29,6 +29,7 @@ class ChangeActivity:
     calls, differences: by "Class.method", how often it has run, and how often it has answered differently.
     comparable: the overrides whose overridden method has no side effect.
     asks_kafka: set while an overridden method is asked. No code of a change runs then.
+    removed: the overrides that an experiment leaves out.
     last: the latest answer of a change.
     """
 
@@ -37,6 +38,7 @@ class ChangeActivity:
         self.comparable = tuple(comparable)
         self.differences = dict.fromkeys(self.comparable, 0)
         self.asks_kafka = False
+        self.removed: tuple[str, ...] = ()
         self.last: _Answer | None = None
 
 
@@ -51,16 +53,23 @@ def watched(change: type) -> type:
     return type(change.__name__, (change,), members)
 
 
+def source_line(change: type, name: str) -> str:
+    """Return where an override begins, as FILE:LINE; its name if that is not known."""
+    code = getattr(inspect.unwrap(inspect.getattr_static(change, name)), "__code__", None)
+    return f"{change.__name__}.{name}" if code is None else f"{PurePath(code.co_filename).name}:{code.co_firstlineno}"
+
+
 def _watching(change: type, name: str) -> Callable[..., Any]:
     member, label = inspect.getattr_static(change, name), f"{change.__name__}.{name}"
     is_check = getattr(getattr(component_of(change), name), "__annotations__", {}).get("return") is bool
-    code = getattr(inspect.unwrap(member), "__code__", None)
-    line = label if code is None else f"{PurePath(code.co_filename).name}:{code.co_firstlineno}"
+    line = source_line(change, name)
 
     def method(component: Any, *arguments: Any, **named: Any) -> Any:
         activity: ChangeActivity = component.change_activity
         if activity.asks_kafka and name != "__init__":
             return _call(_of_kafka(component, name), component, arguments, named)
+        if label in activity.removed:
+            return _call(_overridden(component, name, member), component, arguments, named)
         activity.calls[label] += 1
         usual = _ask_kafka(component, name, arguments, named) if label in activity.differences else _NOT_ASKED
         activity.last = None
@@ -84,6 +93,12 @@ def _watching(change: type, name: str) -> Callable[..., Any]:
 def _call(member: Any, component: object, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
     bound = member.__get__(component, type(component))
     return bound if isinstance(member, property) else bound(*arguments, **named)
+
+
+def _overridden(component: object, name: str, member: object) -> Any:
+    """Return what `super()` gives in a change's member."""
+    members = [vars(cls)[name] for cls in type(component).__mro__ if name in vars(cls)]
+    return members[members.index(member) + 1]
 
 
 def _of_kafka(component: object, name: str) -> Any:

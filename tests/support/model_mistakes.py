@@ -139,6 +139,11 @@ MISTAKES = [
         returns(f"{_CLUSTER}.has_caught_up", True),
         Edit(f"{_CLUSTER}.next_state", "not request.want_fence", "True"),
     ),
+    Mistake(
+        "LiveSessionKept",
+        returns(f"{_CLUSTER}.is_duplicate_registration", False),
+        faults=_every_second("kill", "broker")[::4],
+    ),
     Mistake("ShutdownAwaitsOneChange", "KAFKA-14292"),
     Mistake(
         "ShutdownLeadsNothing",

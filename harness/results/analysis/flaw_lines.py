@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
@@ -28,4 +29,14 @@ def change_lines(violations: Sequence[ReportedViolation]) -> list[str]:
         ]
     if violations[0].rule in rules:
         return [f"the same run also breaks {violations[0].rule} without the change"]
-    return [f"without the change, the same run breaks {'only ' + ', '.join(rules) if rules else 'no rule'}"]
+    passes = f"without the change, the same run breaks {'only ' + ', '.join(rules) if rules else 'no rule'}"
+    if (blame := violations[0].explanation.blame) is None:
+        return [f"{passes}, but only one timing was tried; `fencepost shrink` tries more"]
+    timings = count(blame.timings, "timing")
+    if blame.failed_timings:
+        return [f"{violations[0].rule} also breaks without the change, in {blame.failed_timings} of {timings}"]
+    needed = joined(f"{method} ({line})" for method, line in blame.needed.items())
+    lines = [f"{passes}; {violations[0].rule} held in {timings}"]
+    lines += [f"the failure needs {needed}"] if needed else []
+    lines += [f"the run cannot be checked without {joined(blame.undecided)}"] if blame.undecided else []
+    return lines if needed or blame.undecided else [*lines, "the failure remains without any one override"]

@@ -28,9 +28,14 @@ PLUGINS = {plugins!a}
 
 def test_the_run_breaks_no_rule():
     spec = replace(spec_from_data(RUN, __file__), bugs=BUGS, flaws=FLAWS).with_plugins(PLUGINS)
-    result = run(spec)
+    # A fixed method may decide as Kafka does here, so it only has to run.
+    result = run(spec, is_one_of_many=True)
     broken = {{one.rule: one.message for checker in result.results for one in checker.violations}}
     assert result.verdict == "valid", str(broken or result.evidence.gaps)
+    have_run = {{method.partition(".")[0] for method, calls in result.header.calls_of_changes.items() if calls}}
+    untested = [change for plugin in spec.plugins for change in plugin.changes if change not in have_run]
+    untested += [claim.subject for claim in result.claims if claim.kind == "plugin-fault" and not claim.confirmed]
+    assert not untested, "these parts of the plugin never ran"
 
 
 RUN = {{

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
-from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines
+from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines, p_words
 from fencepost.harness.results.terminal.screen import Screen, Shown
 
 
@@ -22,12 +22,25 @@ def add_comparison(
     if worst and rerun is not None:
         screen.command("see it", rerun(worst[0].seed))
     is_series = comparison.pairs > 1
-    lines = [f"{'compared with baseline':<22}{'Kafka':>9}{'changed':>9}" + ("  better  worse" if is_series else "")]
+    lines = [
+        f"{'compared with baseline':<22}{'Kafka':>9}{'changed':>9}" + ("  better  worse      p" if is_series else "")
+    ]
     for measure, totals in comparison.in_order():
         if measure is not Measure.UNREAD_RECORDS or totals.baseline or totals.changed:
             both = "".join(
                 f"{figure_words(measure, one, totals.seeds):>9}" for one in (totals.baseline, totals.changed)
             )
-            seeds = f"{totals.better:>8,}{totals.worse:>7,}  {totals.result}" if is_series else ""
+            seeds = (
+                f"{totals.better:>8,}{totals.worse:>7,}{p_words(totals.p_value):>7}  {totals.result}"
+                if is_series
+                else ""
+            )
             lines.append(f"{measure.words:<22}{both}{seeds}")
+    if is_series:
+        method = (
+            "the cases share one seed, so no difference is beyond chance"
+            if comparison.cases
+            else "p: the sign test of better against worse seeds"
+        )
+        lines.append(f"({method})")
     screen.block([f"  {line}" for line in lines], Shown.VERBOSE if has_failed else Shown.ALWAYS)

@@ -75,6 +75,20 @@ class ExperimentResult(NamedTuple):
     rules: list[str]
 
 
+class ChangeBlame(NamedTuple):
+    """What experiments have shown about the part that a plugin's changes have in a violation.
+
+    needed: each override without which the rule holds, as "Class.method" -> FILE:LINE.
+    undecided: those without which the run could not be checked.
+    timings, failed_timings: how often the baseline was tried, and how often it broke the rule.
+    """
+
+    needed: Mapping[str, str]
+    undecided: Sequence[str]
+    timings: int
+    failed_timings: int
+
+
 class Divergence(NamedTuple):
     """The first difference between the failing run and an experiment that passes.
 
@@ -118,6 +132,7 @@ class Explanation(Mapping[str, Any]):
     experiments: None if the run was not varied.
     untried: the number of experiments for which the budget was too small.
     difference: None unless the rule has compared the digests of two states.
+    blame: None unless a plugin's changes were examined.
     """
 
     steps: Sequence[Step] = ()
@@ -127,6 +142,7 @@ class Explanation(Mapping[str, Any]):
     untried: int = 0
     divergence: Divergence | None = None
     difference: StateDifference | None = None
+    blame: ChangeBlame | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields that the explanation adds to a violation in `results.json`."""
@@ -142,6 +158,8 @@ class Explanation(Mapping[str, Any]):
             data["parting"] = self.divergence and self.divergence._asdict()
         if self.difference is not None:
             data["difference"] = self.difference.to_data()
+        if self.blame is not None:
+            data["change_blame"] = self.blame._asdict()
         return data
 
     @classmethod
@@ -156,6 +174,7 @@ class Explanation(Mapping[str, Any]):
             untried=data.get("untried", 0),
             divergence=Divergence(**data["parting"]) if data.get("parting") else None,
             difference=StateDifference(**data["difference"]) if data.get("difference") else None,
+            blame=ChangeBlame(**data["change_blame"]) if data.get("change_blame") else None,
         )
 
     def __getitem__(self, name: str) -> Any:

@@ -110,7 +110,9 @@ def with_changes(composer: Composer, plugins: Sequence[Plugin]) -> Composer:
         return composer
     from fencepost.harness.simulation.plugins.decisions import comparable_overrides
 
-    return composer.with_changes(changes, comparable_overrides(changes))
+    composer = composer.with_changes(changes, comparable_overrides(changes))
+    composer.activity.removed = tuple(method for plugin in plugins for method in plugin.removed_overrides)
+    return composer
 
 
 def without_changes(spec: RunSpec, names: Collection[str] | None = None) -> RunSpec:

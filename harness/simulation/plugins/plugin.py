@@ -38,6 +38,7 @@ class Plugin:
     changes: the names of its subclasses of components that are switched on.
     source, path, siblings: the source is None in a stored run. Workers get it, so they run the same code on another
         machine, and after the file was edited.
+    removed_overrides: those that an experiment leaves out, as "Class.method". Such a run is never stored.
     """
 
     file: str
@@ -46,6 +47,7 @@ class Plugin:
     source: bytes | None = field(default=None, compare=False, repr=False)
     path: Path = field(default=Path(), compare=False, repr=False)
     siblings: tuple[Sibling, ...] = field(default=(), compare=False, repr=False)
+    removed_overrides: tuple[str, ...] = ()
 
     @property
     def contents(self) -> "Contents":

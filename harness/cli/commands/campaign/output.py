@@ -25,6 +25,8 @@ from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
 )
+from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS
+from fencepost.harness.results.analysis.baseline.words import greater_loss_words
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
 from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.sentences import plain_message
@@ -233,7 +235,9 @@ def add_verdict(
     if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
     add_table()
-    add_comparison(screen, campaign.comparison, verdict == "invalid", partial(_rerun, campaign))
+    add_comparison(screen, campaign.comparison, bool(campaign.count("invalid")), partial(_rerun, campaign))
+    if campaign.refuted_by_comparison():
+        screen.listed("plugin", [f'if this loss is intended, declare it with waives = ["{NO_MORE_LOSS}"]'])
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
     if output.is_brief(screen, verdict, conclusion.claims):
@@ -388,6 +392,13 @@ def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
     """Return the text after the verdict. It names the broken rules in the order in which they are explained."""
     unchecked = guarantees.unchecked_words(campaign.conclusion().claims)
     sentence, changed = _verdict_words(campaign, smallest), changed_words(campaign.config.plugins)
+    if loss := greater_loss_words(campaign.comparison):
+        if not campaign.refuted_by_comparison():
+            changed += f"; {loss}, as it declares"
+        elif campaign.count("invalid"):
+            changed += f"; {loss}"
+        else:
+            sentence = loss
     changed += waived_words(campaign.conclusion().claims)
     return (sentence.removesuffix(".") if changed else sentence) + changed + unchecked
 

@@ -9,10 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Self
 
-from fencepost.harness.results.analysis.baseline.measures import Measure
+from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
 
-#: A difference is more than chance below this p-value. It is low because nine measures are tested at once.
+#: A difference is more than chance below this p-value. It is low because ten measures are tested at once.
 SIGNIFICANCE = 0.01
+#: A change names this in `waives` to declare that it loses more data than Kafka.
+NO_MORE_LOSS = "NoMoreLoss"
 #: The plot has the first seeds only.
 MOST_POINTS = 500
 
@@ -39,6 +41,7 @@ class MeasureTotals:
     baseline, changed: the sums.
     better, worse: the numbers of seeds in which the changed run has less, and more.
     worst: the seed with the largest increase, if any has one.
+    is_of_one_seed: the counts are those of a sweep's cases. They share their seed, so they are one toss of the coin.
     """
 
     seeds: int = 0
@@ -48,6 +51,7 @@ class MeasureTotals:
     worse: int = 0
     worst: Point | None = None
     points: list[Point] = field(default_factory=list)
+    is_of_one_seed: bool = False
 
     def add(self, point: Point) -> None:
         """Count one seed."""
@@ -66,6 +70,8 @@ class MeasureTotals:
     @property
     def p_value(self) -> float:
         """The result of the two-sided sign test."""
+        if self.is_of_one_seed:
+            return 1.0
         tosses, fewer = self.better + self.worse, min(self.better, self.worse)
         # Logarithms, because a soak has too many seeds for exact binomial coefficients.
         all_orders = math.lgamma(tosses + 1) - tosses * math.log(2)
@@ -131,7 +137,9 @@ class Comparison:
             self.pairs += 1
             self.cases |= {} if case is None else {seed: case}
             for measure, both in figures.items():
-                self.measures.setdefault(measure, MeasureTotals()).add(Point(seed, *both))
+                self.measures.setdefault(measure, MeasureTotals(is_of_one_seed=case is not None)).add(
+                    Point(seed, *both)
+                )
 
     @property
     def noun(self) -> str:
@@ -141,6 +149,12 @@ class Comparison:
     def name_of(self, seed: int) -> str:
         """Return the name of a case, or "seed 7"."""
         return self.cases.get(seed, f"seed {seed}")
+
+    def greater_losses(self) -> dict[Measure, MeasureTotals]:
+        """Return the kinds of data of which the change loses more than its baseline, beyond chance."""
+        return {
+            measure: totals for measure, totals in self.in_order() if measure in LOSSES and totals.result == "worse"
+        }
 
     def in_order(self) -> list[tuple[Measure, MeasureTotals]]:
         """Return the measures in the order of the tables."""
@@ -159,4 +173,6 @@ class Comparison:
             return cls()
         stored = data["measures"]
         measures = {name: MeasureTotals.from_data(stored[name]) for name in Measure if name in stored}
+        for totals in measures.values():
+            totals.is_of_one_seed = bool(data.get("cases"))
         return cls(data["pairs"], measures, {int(number): str(name) for number, name in data.get("cases", {}).items()})

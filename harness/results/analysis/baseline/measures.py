@@ -2,8 +2,10 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
+from statistics import median_low
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Count
+from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.harness.results.analysis.outages.measurement import CONTROLLER, LEADER, SHORTEST_US, Outage, outages
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -17,6 +19,7 @@ class Measure(StrEnum):
     LOST_OFFSETS = "lost_offsets"
     UNREAD_RECORDS = "unread_records"
     WRITE_DOWNTIME = "write_downtime_us"
+    WRITE_LATENCY = "write_latency_us"
     LEADER_FAILOVER = "leader_failover_us"
     CONTROLLER_FAILOVER = "controller_failover_us"
     LEADER_ELECTIONS = "leader_elections"
@@ -39,18 +42,25 @@ LOSSES = {
     Measure.LOST_RECORDS: "acknowledged record",
     Measure.LOST_OFFSETS: "committed offset",
 }
+#: The invariant that more of such a loss refutes.
+CLAIM_OF_LOSS = {
+    Measure.LOST_RECORDS: ClaimKind.ACKNOWLEDGED_RECORDS,
+    Measure.LOST_OFFSETS: ClaimKind.COMMITTED_OFFSETS,
+}
 
 
-def measured(header: Header, events: Sequence[Event], claims: Iterable[Claim]) -> dict[Measure, int]:
-    """Return the figures of a finished run. The downtime of writes is left out if no client has written."""
+def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -> dict[Measure, int]:
+    """Return the figures of a finished run. Those of writes are left out if no client has written."""
     counts = {claim.id: claim.counts for claim in claims}
     records = counts.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS))
     offsets = counts.get(ClaimId(ClaimKind.COMMITTED_OFFSETS))
+    deleted = sum(one.waivers[DELETED_TOPIC.name] for one in claims if one.kind == ClaimKind.ACKNOWLEDGED_RECORDS)
     all_outages = outages(header, events, shortest_us=1)
     figures = {
         Measure.LOST_RECORDS: records[Count.LOST] + records[Count.EXPECTED_LOSSES] if records else 0,
         Measure.LOST_OFFSETS: offsets[Count.LOST] + offsets[Count.EXPECTED_LOSSES] if offsets else 0,
-        Measure.UNREAD_RECORDS: records[Count.NOT_READ] if records else 0,
+        Measure.UNREAD_RECORDS: records[Count.NOT_READ] - deleted if records else 0,
+        Measure.WRITE_LATENCY: write_latency_us(events),
         Measure.WRITE_DOWNTIME: write_downtime_us(events),
         Measure.LEADER_FAILOVER: _total_us(all_outages, LEADER),
         Measure.CONTROLLER_FAILOVER: _total_us(all_outages, CONTROLLER),
@@ -59,6 +69,17 @@ def measured(header: Header, events: Sequence[Event], claims: Iterable[Claim]) -
         Measure.ISR_CHANGES: _isr_changes(events),
     }
     return {measure: figure for measure, figure in figures.items() if figure is not None}
+
+
+def write_latency_us(events: Sequence[Event]) -> int | None:
+    """Return the median time of the acknowledged writes with acks=all, or None if there was none."""
+    invoked_us, times_us = {}, []
+    for event in events:
+        if isinstance(event, ev.Produce) and event.type == INVOKE:
+            invoked_us[event.process] = event.time_us
+        elif isinstance(event, ev.Produce) and event.type == OK and event.acks == ev.ACKS_ALL:
+            times_us.append(event.time_us - invoked_us[event.process])
+    return median_low(times_us) if times_us else None
 
 
 def write_downtime_us(events: Sequence[Event]) -> int | None:

@@ -10,7 +10,23 @@ def figure_words(measure: Measure, total: int, seeds: int = 1) -> str:
     if not measure.is_time:
         return f"{total:,}"
     mean_us = total / seeds
+    if 0 < mean_us < 9_950:
+        return f"{mean_us / 1_000:.1f} ms"
     return f"{mean_us / 1_000_000:.2f} s" if mean_us >= 995_000 else f"{mean_us / 1_000:.0f} ms"
+
+
+def p_words(p_value: float) -> str:
+    """Format the result of the sign test."""
+    return "<0.001" if p_value < 0.001 else f"{p_value:.3f}"
+
+
+def greater_loss_words(comparison: Comparison) -> str:
+    """Return the clause for a first line if the change loses more than its baseline beyond chance, or else nothing."""
+    losses = [
+        f"more {LOSSES[measure]}s than Kafka in {totals.worse:,} of {count(totals.seeds, 'seed')}"
+        for measure, totals in comparison.greater_losses().items()
+    ]
+    return f"the change loses {', and '.join(losses)}" if losses else ""
 
 
 def more_loss_lines(comparison: Comparison) -> list[str]:

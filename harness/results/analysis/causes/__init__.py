@@ -17,7 +17,7 @@ messages flow all the time, as fetches and heartbeats do. A *series* is a run of
 adds the messages between nodes. `chain` needs it, and `steps` is better with it.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -82,12 +82,17 @@ class Causes:
         return Scope(self.history_index, violation, [evidence[index] for index in indexes if index in evidence])
 
     def steps(
-        self, violation: ReportedViolation, passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
+        self,
+        violation: ReportedViolation,
+        passing: Sequence[PassingRun] = (),
+        needed: Mapping[int, bool] | None = None,
+        overrides: Collection[str] = (),
     ) -> list[Step]:
         """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
         passing: variations of the run, such as one with a fault less, that break no rule.
         needed: a fault's index in the schedule -> whether the violation disappears without that fault.
+        overrides: those of a plugin that the violation needs.
         """
         try:
             if _is_about_step(violation):
@@ -96,15 +101,19 @@ class Causes:
             ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return self._with_decision(Wording(self.history_index, scope, self._exchanges).steps(chosen), scope)
+            return self._with_decision(
+                Wording(self.history_index, scope, self._exchanges).steps(chosen), scope, overrides
+            )
         except MALFORMED:
             return []  # the violation must still be reported
 
-    def _with_decision(self, steps: list[Step], scope: Scope) -> list[Step]:
-        """Add the last decision in which a plugin's change differed from Kafka, if possible one about the scope."""
-        if not self._header.different_answers:
-            return steps
-        decisions = [event for event in self.history_index.all(ChangeDecided) if event.index < scope.end]
+    def _with_decision(self, steps: list[Step], scope: Scope, overrides: Collection[str]) -> list[Step]:
+        """Add the last decision in which one of these overrides differed from Kafka, preferably about the scope."""
+        decisions = [
+            event
+            for event in self.history_index.all(ChangeDecided)
+            if event.index < scope.end and event.method in overrides
+        ]
         related = [event for event in decisions if event.key in scope.keys] or [one for one in decisions if not one.key]
         if not related:
             return steps

@@ -5,7 +5,7 @@ from typing import Any
 
 from fencepost.harness.results.analysis.baseline.comparison import SIGNIFICANCE, Comparison, MeasureTotals
 from fencepost.harness.results.analysis.baseline.measures import Measure
-from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines
+from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines, p_words
 from fencepost.histories.text.plurals import count
 
 
@@ -22,7 +22,7 @@ def baseline_section(comparison: Comparison) -> dict[str, Any] | None:
                 *(figure_words(measure, total, totals.seeds) for total in (totals.baseline, totals.changed)),
                 totals.better,
                 totals.worse,
-                totals.result,
+                f"{totals.result} (p: {p_words(totals.p_value)})",
             ]
             for measure, totals in measures
         ],
@@ -30,7 +30,8 @@ def baseline_section(comparison: Comparison) -> dict[str, Any] | None:
             _plot(comparison, measure, totals) for measure, totals in measures if totals.baseline or totals.changed
         ],
         "method": f"{count(comparison.pairs, comparison.noun)}, each with and without the change. Numbers are sums, "
-        f"and times are means. A result is better or worse if the sign test gives p < {SIGNIFICANCE}.",
+        f"and times are means. A result is better or worse if the sign test gives p < {SIGNIFICANCE}. "
+        "It counts a seed once, however many cases it has.",
     }
 
 

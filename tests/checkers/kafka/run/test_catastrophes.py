@@ -116,6 +116,11 @@ STAYING = {
             "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint"
         )
     ),
+    "LiveSessionKept": quorum_history(
+        lambda history: history.observe(
+            "broker-registration", 1, {"broker": 11, "incarnation_id": "b", "previous_silent_us": 5}, broker_epoch=60
+        )
+    ),
     "EpochFencing": quorum_history(
         lambda history: history.observe(
             "request-accepted",

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
-from fencepost.harness.results.analysis.baseline.measures import Measure, write_downtime_us
+from fencepost.harness.results.analysis.baseline.measures import Measure, write_downtime_us, write_latency_us
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.histories.event import Event
 
@@ -55,3 +55,16 @@ def test_more_loss_in_one_seed_is_shown_even_if_the_total_is_less() -> None:
     assert more_loss_lines(comparison) == [
         "seed 2 loses 3 acknowledged records with the change, and 1 without it; it loses more in 1 of 2 seeds"
     ]
+
+
+def test_the_cases_of_a_sweep_count_as_one_seed() -> None:
+    comparison = Comparison()
+    for number in range(40):
+        comparison.add(number, {Measure.LOST_RECORDS: (0, 1)}, f"case {number}")
+    stored = Comparison.from_data(comparison.to_data())
+    assert (stored, stored.measures[Measure.LOST_RECORDS].result) == (comparison, "may be chance")
+
+
+def test_write_latency_is_the_median_of_acknowledged_writes() -> None:
+    events = writes(("a-0", 0, 1, "ok"), ("a-0", 5, 8, "ok"), ("a-0", 10, 900, "ok"), ("a-0", 950, 951, "fail"))
+    assert (write_latency_us(events), write_latency_us([])) == (3_000, None)

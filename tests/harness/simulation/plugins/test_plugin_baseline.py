@@ -1,6 +1,7 @@
 """A run with a change is compared with its baseline, and with the release that lacks the repairs."""
 
 import json
+import runpy
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,13 @@ from plugin_runs import (
 )
 
 from fencepost import RunSpec
+from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.harness.checked_run.repairs import repair_gaps
+from fencepost.harness.cli.commands.campaign.output import headline
+from fencepost.harness.results.analysis.baseline.measures import Measure
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -127,3 +134,45 @@ def test_a_repair_is_named_only_if_chance_does_not_explain_the_violation(
     write(LAST)
     gaps = repair_gaps(RunSpec(1, plugins=["mine.py"]), broken_by)
     assert ["only the repair of ISR-EQUAL-EPOCH, which" in gap.message for gap in gaps] == [True] * is_blamed
+
+
+@pytest.mark.parametrize(
+    ("seeds", "waives", "verdict", "words"),
+    [
+        (7, [], "valid", None),
+        (8, [], "invalid", "the change loses more acknowledged records than Kafka in 8 of 8 seeds"),
+        (8, ["NoMoreLoss"], "valid", "in 8 of 8 seeds, as it declares"),
+    ],
+)
+def test_more_loss_beyond_chance_fails_a_campaign(
+    seeds: int, waives: list[str], verdict: str, words: str | None
+) -> None:
+    write(EAGER.replace('["NoEarlyTimeout"]', repr(waives)))
+    spec = RunSpec(1, faults=[], plugins=["mine.py"])
+    campaign = Campaign(CampaignConfig(SimulatedSeeds(spec), 0, seeds, 1, Path("store")))
+    for seed in range(seeds):
+        held = Claim(ClaimKind.ACKNOWLEDGED_RECORDS, confirmed=1)
+        campaign.add(SeedOutcome(seed, "valid", claims=[held], figures={Measure.LOST_RECORDS: (0, 2)}))
+    assert campaign.verdict == verdict
+    assert words in headline(campaign, {}) if words else "loses" not in headline(campaign, {})
+
+
+@pytest.mark.slow
+@pytest.mark.explains
+def test_only_the_override_that_a_failure_needs_is_named_and_its_fix_passes(fencepost: Command) -> None:
+    source = """class Mine(Partition):
+ def counts_for_high_watermark(self, replica): return False
+ def on_isr_committed(self): super().on_isr_committed()"""
+    write(f"{LAST}\n{source}")
+    result = json.loads(fencepost(*ONE_RUN, *MINE, "--json")[1])
+    (blame,) = [one["change_blame"] for one in result["violations"] if "change_blame" in one]
+    assert (list(blame["needed"]), blame["timings"], blame["failed_timings"]) == (
+        ["Mine.counts_for_high_watermark"],
+        4,
+        0,
+    )
+
+    fencepost("convert", result["run_directory"], "--to", "pytest", "-o", "test_it.py")
+    regression_test = runpy.run_path("test_it.py")["test_the_run_breaks_no_rule"]
+    write(source.replace("False", "super().counts_for_high_watermark(replica)"))
+    regression_test()

@@ -153,6 +153,7 @@ def test_a_waiver_is_named_and_covers_no_guarantee() -> None:
     assert run_with(f"{rule}\n{LAST}\n waives = ['never']").verdict == "invalid"
 
 
+@pytest.mark.explains
 def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     shutil.copy("proposal.py", "mine.py")
     Path("kill.json").write_text(json.dumps([{**KILL[0], "target": "follower orders-0"}]))
