@@ -16,7 +16,16 @@ UNKNOWN = (-1, -1)
 class Metadata:
     """The cached topics and leaders. max_age_us: metadata.max.age.ms. brokers: those of the last response."""
 
-    __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_topics", "_updated_us", "brokers")
+    __slots__ = (
+        "_epochs",
+        "_ever_listed",
+        "_leaders",
+        "_max_age_us",
+        "_topic_ids",
+        "_topics",
+        "_updated_us",
+        "brokers",
+    )
 
     def __init__(self, max_age_us: int) -> None:
         self._max_age_us = max_age_us
@@ -24,6 +33,7 @@ class Metadata:
         self.brokers: tuple[int, ...] = ()
         #: The topics of the last response, each while the same description would change nothing.
         self._topics: dict[str, object] = {}
+        self._ever_listed: set[str] = set()
         self._topic_ids: dict[str, str] = {}
         #: topic -> (leader, leader epoch) by partition
         self._leaders: dict[str, list[tuple[int, int]]] = {}
@@ -41,6 +51,7 @@ class Metadata:
         for topic, described in response.topics.items():
             topic_ids[topic] = described[0]
             leaders[topic] = self._leaders[topic] if described == last.get(topic) else self._merged(topic, *described)
+        self._ever_listed.update(topic_ids)
         self._leaders, self._topic_ids = leaders, topic_ids
 
     def _merged(self, topic: str, topic_id: str, partitions: tuple[PartitionMetadata, ...]) -> list[tuple[int, int]]:
@@ -69,6 +80,10 @@ class Metadata:
         """How many partitions the topic has, None when it is not known."""
         leaders = self._leaders.get(topic)
         return None if leaders is None else len(leaders)
+
+    def has_listed(self, topic: str) -> bool:
+        """Whether any response has had the topic, even if it is gone since."""
+        return topic in self._ever_listed
 
     def topic_id(self, topic: str) -> str | None:
         """The topic's id, None when it is not known."""

@@ -32,6 +32,7 @@ _NOT_A_MEMBER = (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
 JOINS_AGAIN = (errors.UNKNOWN_MEMBER_ID, errors.ILLEGAL_GENERATION, errors.REBALANCE_IN_PROGRESS)
 #: The errors after which the member's heartbeats no longer renew its session.
 _ENDS_HEARTBEATS = (*_NOT_A_MEMBER, errors.ILLEGAL_GENERATION, errors.GROUP_AUTHORIZATION_FAILED)
+_LOOKUPS_OF_DELETED_TOPIC = 3
 
 
 class ClassicMember(GroupMember):
@@ -101,7 +102,11 @@ class ClassicMember(GroupMember):
             self._client.ask_metadata(self._find_coordinator_for_known_topics)
 
     def _find_coordinator_for_known_topics(self) -> None:
-        if all(self._client.metadata.partitions_of(topic) is not None for topic in self.topics):
+        """Wait for a topic that is yet to be created. Like Kafka's consumer, do not wait for one that was deleted."""
+        metadata = self._client.metadata
+        missing = [topic for topic in self.topics if metadata.partitions_of(topic) is None]
+        # One response may come from a broker that has just restarted, and knows no topic yet.
+        if not missing or (self._failed_joins >= _LOOKUPS_OF_DELETED_TOPIC and all(map(metadata.has_listed, missing))):
             self._client.coordinators.find(self.group, self._waiting_operation(), self._send_join)
         else:
             self._join_later()
