@@ -141,6 +141,8 @@ class ClusterControl(Component):
             existing is None or not self.has_shut_down_cleanly(request, existing)
         ):
             return self._replication.changes_for_unclean_shutdown(request.broker_id)
+        if existing is None:
+            return self._replication.changes_for_unknown_broker(request.broker_id)
         return self._replication.changes_for_lost_broker(request.broker_id)
 
     def has_shut_down_cleanly(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:

@@ -84,6 +84,14 @@ class ReplicationControl(Component):
         keys = self.partitions_with_isr_member(broker_id)
         return self._leader_and_isr_updates(keys, remove=broker_id)
 
+    def changes_for_unknown_broker(self, broker_id: int) -> list[Any]:
+        """Look again at the leaderless partitions whose last ISR member registers after it was unregistered.
+
+        It is in other ISRs only if the cluster starts with its topics, and then stays in those.
+        """
+        keys = [key for key in self.partitions_without_leader() if broker_id in self._image.partitions[key].isr]
+        return self._leader_and_isr_updates(keys, remove=broker_id)
+
     def changes_for_unclean_shutdown(self, broker_id: int) -> list[Any]:
         """With eligible leader replicas: a broker that did not shut down cleanly leaves every ISR and ELR (KIP-966)."""
         keys = sorted(self.partitions_with_isr_member(broker_id) + self.partitions_with_eligible_leader(broker_id))
