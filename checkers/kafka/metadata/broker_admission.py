@@ -11,8 +11,8 @@ Examples of violations:
 - NoSpuriousFencing: heartbeats of broker 3 wait 2 s in the queue of a busy controller and time out there. The
   controller fences the broker, which leaves every ISR.
 
-The controller records each such decision as a `BrokerChanged`. It has the metadata offset that the controller waited
-for (`awaited_offset`), the offsets that the brokers concerned had `reported` as applied, the partitions that a broker
+The simulator derives a `BrokerChanged` from each such decision. It has the lowest metadata offset that explains the
+wait (`awaited_offset`), the offsets that the brokers concerned had `reported` as applied, the partitions that a broker
 still `leads` at its shutdown, and, for a fencing after missed heartbeats, the time since the last one (`silent_us`).
 """
 
