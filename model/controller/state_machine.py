@@ -195,7 +195,7 @@ class ControllerStateMachine:
             callback(*args, offset)
         if isinstance(response, AdminResponse):
             response.offset = offset
-        self._witness.record()
+        self._witness.record(offset)
         if result.records or self.must_wait_for_pending():
             self._deferred.append(Deferred(offset, reply, response))
         elif reply is not None:

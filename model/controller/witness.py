@@ -87,6 +87,7 @@ class DecisionWitness:
         self._forgotten: set[int] = set()
         self._shutdowns: dict[int, _Shutdown] = {}
         self._due: list[Callable[[], None]] = []
+        self._last_offset = -1
 
     def note_heartbeat(self, request: BrokerHeartbeatRequest) -> None:
         """Note that a heartbeat has reached the active controller."""
@@ -97,21 +98,22 @@ class DecisionWitness:
         try:
             result = decisions.decide(question, next_offset)
         except ApiError as refusal:
-            self._review(question, Result(), refusal.error, next_offset)
-            self.record()
+            self._review(question, Result(), refusal.error)
+            self.record(next_offset - 1)
             raise
-        self._review(question, result, getattr(result.response, "error", None), next_offset)
+        self._review(question, result, getattr(result.response, "error", None))
         return result
 
-    def record(self) -> None:
-        """Record the last decision, whose records have been appended."""
+    def record(self, last_offset: int) -> None:
+        """Record the last decision. Its records end at `last_offset`, later than planned after one of Raft's own."""
+        self._last_offset = last_offset
         while self._due:
             self._due.pop(0)()
 
-    def _review(self, question: Question, result: Result, error: str | None, next_offset: int) -> None:
+    def _review(self, question: Question, result: Result, error: str | None) -> None:
         match question:
             case BrokerHeartbeatRequest():
-                self._review_heartbeat(question, result, error, next_offset + len(result.records) - 1)
+                self._review_heartbeat(question, result, error)
             case AlterPartitionRequest():
                 self._due.append(partial(record_proposal, self._node, question, self._known(question), error))
             case BrokerRegistrationRequest():
@@ -154,9 +156,7 @@ class DecisionWitness:
         epoch = result.response.broker_epoch if error is None else -1
         self._add("broker-registration", value, error, broker_epoch=epoch, previous_broker_epoch=session[1])
 
-    def _review_heartbeat(
-        self, request: BrokerHeartbeatRequest, result: Result, error: str | None, last_offset: int
-    ) -> None:
+    def _review_heartbeat(self, request: BrokerHeartbeatRequest, result: Result, error: str | None) -> None:
         broker_id, current = request.broker_id, self._epoch_of(request.broker_id)
         if request.broker_epoch != current:
             self._add(
@@ -176,7 +176,7 @@ class DecisionWitness:
         if result.response.should_shut_down:
             self._review_release(broker, shutdown)
         elif shutdown is not None and not result.records:
-            self._note_waiting(shutdown, last_offset)
+            self._due.append(partial(self._note_waiting, shutdown))
         elif (
             shutdown is None
             and request.want_shut_down
@@ -185,7 +185,10 @@ class DecisionWitness:
                 or any(getattr(one, "in_controlled_shutdown", None) for one in result.records)
             )
         ):
-            self._shutdowns[broker_id] = _Shutdown(last_offset, last_offset, last_offset)
+            self._due.append(partial(self._note_shutdown, broker_id))
+
+    def _note_shutdown(self, broker_id: int) -> None:
+        self._shutdowns[broker_id] = _Shutdown(self._last_offset, self._last_offset, self._last_offset)
 
     def _active(self) -> list[int]:
         return [
@@ -194,12 +197,12 @@ class DecisionWitness:
             if not one.fenced and one.broker_id not in self._shutdowns
         ]
 
-    def _note_waiting(self, shutdown: _Shutdown, last_offset: int) -> None:
+    def _note_waiting(self, shutdown: _Shutdown) -> None:
         offsets = (-1 if one in self._forgotten else self._reported.get(one, -1) for one in self._active())
-        lowest = min(offsets, default=last_offset)
+        lowest = min(offsets, default=self._last_offset)
         if shutdown.awaited is not None:
             shutdown.awaited = max(shutdown.awaited, lowest + 1) if lowest < shutdown.latest else None
-        shutdown.latest = last_offset
+        shutdown.latest = self._last_offset
 
     def _review_release(self, broker: BrokerRegistration, shutdown: _Shutdown | None) -> None:
         led = sorted(key for key, state in self._image.partitions.items() if state.leader == broker.broker_id)

@@ -37,7 +37,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of
+from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.text.durations import seconds
 
 #: The records that `writes` and `partition_changes` explain.
@@ -137,7 +137,7 @@ class RequestedRecords(BaseChecker):
         for one in changes.partitions:
             before, after = one.before, one.after
             if before and after and (before.isr, before.leader) != (after.isr, after.leader):
-                replica = after.topic_id, key_of(one.partition).rpartition("-")[2]
+                replica = after.topic_id, split_partition(key_of(one.partition))[1]
                 lost = frozenset(
                     member
                     for member in (*before.isr, before.leader)
@@ -147,7 +147,9 @@ class RequestedRecords(BaseChecker):
 
     @handles()
     def _on_znodes(self, event: ev.ZkCommitted) -> None:
-        for path, checksum in event.znodes.items() if self._on_zookeeper else ():
+        if not self._on_zookeeper:
+            return
+        for path, checksum in event.znodes.items():
             self.compared(CAUSED)
             parent, _, name = path.rpartition("/")
             if checksum and parent == DELETIONS_ZNODE:
@@ -234,7 +236,8 @@ class RequestedRecords(BaseChecker):
         view, timeline = self.state.metadata, self.state.timeline
         for topic, prefix in INTERNAL_TOPICS.items():
             least = min(configured_counts(timeline, f"{prefix}.num.partitions"), default=0)
-            for start in timeline.all(ev.LeaderStart, key=f"{topic}-0")[:1] if least > 0 else ():
+            start = next(iter(timeline.all(ev.LeaderStart, key=f"{topic}-0")), None)
+            if start is not None and least > 0:
                 commits = timeline.later(view.created.get(start.topic_id, NOW) - 1, ev.MetadataApplied)
                 has_all = identity(f"{topic}-{least - 1}", start.topic_id) in view.states
                 if not has_all and (commit := next(iter(commits), None)) and self._is_whole(commit):

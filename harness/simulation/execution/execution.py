@@ -318,7 +318,9 @@ class Execution:
         for client in running:
             client.has_finished = True
             client.reload([operation for operation in client.remaining if operation.f in FINAL_READS])
-        for read in () if is_busy else reads:
+        if is_busy:
+            return True
+        for read in reads:
             reader = next((client for client in running if client.index == read.client), running[0])
             reader.do(read | Op(at_us=now_us))
         return True

@@ -20,12 +20,14 @@ def outdated_reads(operations: Iterable[Op], events: Sequence[Event]) -> list[Op
     A generated read is also outdated if it has succeeded, and any other change has ended since it began.
     """
     reads = {repr(one.without("at_us", "client").to_data()): one for one in operations if one.f in FINAL_READS}
+    if not reads:
+        return []
     #: Reads of one subject differ in their isolation level or their partitions.
     began: dict[_Subject, dict[str, int]] = {}
     written: dict[_Subject, int] = {}
     has_succeeded: dict[_Subject, bool] = {}
     last_change = -1
-    for event in [event for event in events if event.process is not None] if reads else ():
+    for event in [event for event in events if event.process is not None]:
         if event.f in FINAL_READS:
             has_succeeded[event.f, event.key] = event.type == OK
             if event.type == INVOKE:
