@@ -88,7 +88,7 @@ class QuorumController(ControllerStateMachine):
             return
         now_us = self._node.now_us
         if self.is_active:
-            self._witness.note_heartbeat(request)
+            self._decision_witness.note_heartbeat(request)
             self._decisions.note_heartbeat(request)
         deadline_us = now_us + self._config.broker_heartbeat_interval_us // 2
         self.queue.append(self._on_heartbeat, request, reply, deadline_us, self.controller_epoch)

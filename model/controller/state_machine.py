@@ -18,7 +18,7 @@ transactions (a result that exceeds the batch limit is split, even where Kafka w
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
@@ -27,7 +27,9 @@ from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.result import ApiError, ControllerFault, Result, record_as_data
+from fencepost.model.controller.role_witness import RoleWitness, WitnessedQuorum
 from fencepost.model.controller.witness import DecisionWitness
+from fencepost.model.kernel.boundary import witnessed
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -65,11 +67,14 @@ class ControllerStateMachine:
     next_write_offset: where this controller's next append goes, by its own count.
     """
 
+    is_active: bool = witnessed("is_active")
+
     def __init__(self, node: Node, config: KafkaConfig, raft: MetadataQuorum, composer: Composer) -> None:
         self._node = node
         self._incarnation = node.incarnation
         self._config = config
-        self._raft = raft
+        self._raft: MetadataQuorum = cast("MetadataQuorum", WitnessedQuorum(node, raft))
+        self.witness = RoleWitness(node, self)
         self._composer = composer
         self._state = OptimisticState()
         self.image = self._state.image
@@ -77,14 +82,14 @@ class ControllerStateMachine:
         self.configuration, self.replication, self.cluster = model.configuration, model.replication, model.cluster
         self._admin = model.admin
         self._decisions = composer(DecisionSource)().decisions(model)
-        self._witness = DecisionWitness(
+        self._decision_witness = DecisionWitness(
             node, self.image, config.broker_session_timeout_us, self.cluster.has_session_while_fenced
         )
         self._tasks = PeriodicTasks(node, config, self._decide, self.image, self._task_is_due)
         self.queue = EventQueue(node)
         self.replication.on_elect_again(self._elect_again)
         self._deferred: deque[Deferred] = deque()
-        self.is_active, self.controller_epoch = False, NOT_ACTIVE
+        self._is_active, self.controller_epoch = False, NOT_ACTIVE
         self.next_write_offset = -1
         self._leader_change = (NOT_ACTIVE, -1)
         self._fails_next = False
@@ -137,7 +142,7 @@ class ControllerStateMachine:
     # --- operations -----------------------------------------------------------------------------------------------
 
     def _decide(self, question: Question) -> Result:
-        return self._witness.decide(self._decisions, question, self.next_write_offset)
+        return self._decision_witness.decide(self._decisions, question, self.next_write_offset)
 
     def _write(
         self,
@@ -195,7 +200,7 @@ class ControllerStateMachine:
             callback(*args, offset)
         if isinstance(response, AdminResponse):
             response.offset = offset
-        self._witness.record(offset)
+        self._decision_witness.record(offset)
         if result.records or self.must_wait_for_pending():
             self._deferred.append(Deferred(offset, reply, response))
         elif reply is not None:
@@ -217,11 +222,8 @@ class ControllerStateMachine:
         base_offset = self._raft.append(self.controller_epoch, records)
         self._state.apply_appended(records, base_offset, self.controller_epoch)
         self._decisions.apply(records, base_offset, self._state.committed_end)
-        self.next_write_offset = end_offset = base_offset + len(records)
-        real = [record_as_data(record) for record in records if not isinstance(record, NoOpRecord)]
-        if real:
-            value = {"base_offset": base_offset, "end_offset": end_offset, "records": real}
-            self._node.observe("metadata-write", value=value, controller_epoch=self.controller_epoch)
+        self.next_write_offset = base_offset + len(records)
+        if not all(isinstance(record, NoOpRecord) for record in records):
             self._node.at_point("controller.appended")
 
     def _elect_again(self) -> None:
@@ -260,13 +262,8 @@ class ControllerStateMachine:
         self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
         self._decisions.activate()
-        self._witness.activate()
-        led_epoch, epoch_start_offset = self._leader_change
-        value = {
-            "next_offset": self.image.next_offset,
-            "epoch_start_offset": epoch_start_offset if led_epoch == epoch else self.next_write_offset - 1,
-        }
-        self._node.observe("controller-claimed", value=value, controller_epoch=epoch)
+        self._decision_witness.activate()
+        self.witness.catch_up()
         self.observe_derived_state()
         self._node.at_point("controller.claimed")
         self._tasks.activate()
@@ -299,8 +296,7 @@ class ControllerStateMachine:
             self._halt(f"no state is kept for offset {self._state.committed_end}, the last committed one")
             return
         self.roll_back_uncommitted()
-        value = {"reverted_to": self._state.committed_end}
-        self._node.observe("controller-renounced", value=value, controller_epoch=epoch)
+        self.witness.catch_up()
         observe_image(self._node, self.image)
 
     def resign_from_quorum(self, epoch: int) -> None:

@@ -57,6 +57,15 @@ CASES = {
         Edit("zk_controller.admin_manager:ZkAdminManager._place_topic", "outcomes[0].result.error is None", "False"),
         spec_of("zk", operation={**_TOPIC, "configs": {"retention.ms": "900000"}}),
     ),
+    "standby that makes itself active": (
+        "SingleControllerPerEpoch",
+        Edit(
+            "controller.state_machine:ControllerStateMachine._on_leader_change",
+            "",
+            "if leader_id not in (None, self._node.node_id): self.is_active, self.controller_epoch = True, epoch",
+        ),
+        spec_of("kraft"),
+    ),
     "no resignation": (
         "DeposedControllerResigns",
         returns("zk_controller.controller:ZkController._resign", None),
