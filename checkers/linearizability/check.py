@@ -91,7 +91,18 @@ def analyse(operations: Sequence[Operation], model: Model, options: SearchOption
     if not is_users(model):
         return _search(operations, model, options, None), None
     contract = Contract(model, operations, options.file_time)
-    return contract.run(lambda: _search(operations, contract.model, options, contract)), contract
+
+    def search() -> Analysis:
+        analysis = _search(operations, contract.model, options, contract)
+        for (
+            part,
+            counterexample,
+        ) in analysis.counterexamples:  # after a mistaken rejection, it shows the wrong operation
+            initial = initial_state(model, part) if options.per_key else model.init()
+            contract.follow(initial, counterexample.linearization, Unlimited().spend)
+        return analysis
+
+    return contract.run(search), contract
 
 
 def _search(given: Sequence[Operation], model: Model, options: SearchOptions, contract: Contract | None) -> Analysis:

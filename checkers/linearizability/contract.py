@@ -3,6 +3,7 @@
 - The search gives the model one operation for a whole class, as a *view*. If the model reads the view's process, key
   or times, that field *joins* the key of the classes, and the search starts again.
 - `step` must not change its state in place, or reject with False (see `state_checks`).
+- It may return or raise `Inconsistent`. Nothing else rejects an operation (see `false_states`).
 - A linearization counts only after it was replayed with the history's own operations, and without the cache.
 """
 
@@ -11,7 +12,15 @@ from functools import partial
 from typing import Any, TypeVar
 
 from fencepost.checkers.core.budget import Spend
-from fencepost.checkers.linearizability.operation import Inconsistent, Model, ModelError, Operation
+from fencepost.checkers.linearizability.false_states import FalseStates, not_a_state
+from fencepost.checkers.linearizability.operation import (
+    HAS_BUILT_REJECTION,
+    Inconsistent,
+    Model,
+    ModelError,
+    Operation,
+    outcome_of,
+)
 from fencepost.checkers.linearizability.state_checks import FlaggedStates, flag_of, immutable_types, snapshot
 
 T = TypeVar("T")
@@ -59,6 +68,8 @@ class Contract:
         self._require_hashable(initial := model.init(), "init")
         self.immutable_types = immutable_types(initial)
         self._flagged = FlaggedStates(model, operations)
+        self._false_states = FalseStates(operations)
+        self._catches = False
         self._is_watching = False
         self.view_types = _view_types(self._read, self.view)
 
@@ -70,6 +81,10 @@ class Contract:
                 joined = self.joined
                 try:
                     result = search()
+                except Inconsistent:  # only a model that raises it pays for catching it
+                    if self._catches:
+                        raise
+                    self.model, self._catches = _Catching(self.model), True
                 except (_FieldRead, Exception):
                     if joined == self.joined:
                         raise
@@ -108,6 +123,8 @@ class Contract:
                     f"model {self.model.name}: `step` returned Inconsistent as a state for {operation.words():.80}; to "
                     "reject an operation, return Inconsistent(reason), with a reason and outside any list or tuple"
                 )
+            if isinstance(member, BaseException) or (isinstance(member, type) and issubclass(member, BaseException)):
+                raise not_a_state(self.model, member, operation)
             if type(flag) is bool and not self._flagged.is_state(member, state, operation):
                 raise ModelError(
                     f"model {self.model.name}: `step` returned {member!r:.60} for {operation.words():.80}; return only "
@@ -131,13 +148,27 @@ class Contract:
 
     def replay(self, state: Any, order: Sequence[Operation], spend: Spend) -> None:
         """Raise ModelError unless the model accepts a linearization from this state. `spend` may raise Exhausted."""
-        step = self.model.step
+        if (rejected := self.follow(state, order, spend)) is not None:
+            raise not_deterministic(self.model, rejected)
+
+    def follow(self, state: Any, order: Sequence[Operation], spend: Spend) -> Operation | None:
+        """Return the first of these operations that the model rejects. Raises ModelError for a mistaken rejection."""
+        step, false_states, initial = self.model.step, self._false_states, state
+        suspects = false_states.types_after(self.model, initial)
         for start in range(0, len(order), _REPLAY_SLICE):
             spend(0)
             for operation in order[start : start + _REPLAY_SLICE]:
-                state = step(state, operation)
-                if isinstance(state, Inconsistent):
-                    raise not_deterministic(self.model, operation)
+                after = step(state, operation)
+                if isinstance(after, Inconsistent):
+                    return operation
+                if after is None and HAS_BUILT_REJECTION[0]:
+                    false_states.require_return(self.model, state, operation)
+                if type(after) in suspects and (
+                    type(after) is not tuple or (after and after[-1] is False and after[0] == state)
+                ):
+                    false_states.require_state(self.model, initial, state, operation)
+                state = after
+        return None
 
 
 def not_deterministic(model: Model, operation: Operation) -> ModelError:
@@ -146,6 +177,17 @@ def not_deterministic(model: Model, operation: Operation) -> ModelError:
         f"model {model.name}: `step` is not deterministic: it both accepted and rejected {operation.words():.80} after "
         "the same operations; keep all that it depends on in the state, and let states be equal only if they act alike"
     )
+
+
+class _Catching:
+    """A model whose `step` returns the `Inconsistent` that the user's raises."""
+
+    def __init__(self, model: Model) -> None:
+        self._model = model
+        self.step: Any = partial(outcome_of, model.step)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._model, name)
 
 
 class _WithFileTimes:

@@ -24,7 +24,7 @@ transition shows that a hint is wrong.
 """
 
 from array import array
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
@@ -154,11 +154,30 @@ class GrowingColumns(Columns):
         return map(Operation._make, zip(self.call, returns, *self._columns[2:], strict=True))
 
 
-@dataclass(frozen=True, slots=True)
-class Inconsistent:
-    """The result of `step` for an operation that is illegal in a state, with the reason."""
+#: Each new `Inconsistent` sets the item, so that a `step` which forgets to return one can be noticed cheaply.
+HAS_BUILT_REJECTION = [False]
+
+
+@dataclass(init=False, unsafe_hash=True, slots=True)
+class Inconsistent(Exception):
+    """What `step` returns or raises for an operation that is illegal in a state, with the reason."""
 
     reason: str
+
+    def __init__(self, reason: str) -> None:
+        self.reason = reason
+        HAS_BUILT_REJECTION[0] = True
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.reason,)
+
+
+def outcome_of(step: Callable[[Any, Operation], Any], state: Any, operation: Operation) -> Any:
+    """Return the result of a model's `step`, or the `Inconsistent` that it raises."""
+    try:
+        return step(state, operation)
+    except Inconsistent as rejection:
+        return rejection.with_traceback(None)
 
 
 class ModelError(ValueError, TypeError):

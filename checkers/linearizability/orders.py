@@ -15,7 +15,7 @@ from fencepost.checkers.linearizability.check import search_engine
 from fencepost.checkers.linearizability.contract import Contract, not_deterministic
 from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.models.base import SequentialModel, initial_state
-from fencepost.checkers.linearizability.operation import NEVER, Inconsistent, Model, Operation
+from fencepost.checkers.linearizability.operation import NEVER, Inconsistent, Model, Operation, outcome_of
 from fencepost.checkers.linearizability.search.interface import FailurePoint, SearchStatus
 
 #: The function of an operation that no state allows. A search that reaches it has ordered all before it.
@@ -50,7 +50,7 @@ class PartModel(SequentialModel):
         return initial_state(self._model, self._part)
 
     def step(self, state: Any, operation: Operation) -> Any:
-        return Inconsistent(_END) if operation.f is _END else self._model.step(state, operation)
+        return Inconsistent(_END) if operation.f is _END else outcome_of(self._model.step, state, operation)
 
     def readonly(self, operation: Operation) -> bool:
         return operation.f is _END or self._model.readonly(operation)

@@ -16,7 +16,7 @@ from types import ModuleType
 from typing import Any
 
 from fencepost.checkers.linearizability.models.base import initial_state
-from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
+from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation, outcome_of
 
 #: The types whose values have no parts that can change.
 _ATOMS: frozenset[type] = frozenset({int, str, bool, float, bytes, type(None)})
@@ -135,7 +135,7 @@ class FlaggedStates:
         outcomes = []
         for state, operation in product(states, self._operations[:_TRIED]):
             with suppress(Exception):
-                outcomes.append(self._model.step(state, operation))
+                outcomes.append(outcome_of(self._model.step, state, operation))
         return outcomes
 
 

@@ -12,7 +12,7 @@ _DETAILS = {
         "are fields; -1 matches any version. A read without a version and a value found nothing. By default the "
         "first read defines the value of version 0."
     ),
-    "kv": "An absent key reads as nil or the empty string.",
+    "kv": "An absent key reads as nil or the empty string, unless a field such as `Found` tells them apart.",
     "versioned-kv": (
         "`version` is a field of a put's invocation and a get's completion. An absent key has version 0; each put adds "
         "one. `ErrVersion` proves another version, and `ErrNoKey` version 0; `ErrMaybe` is indeterminate."

@@ -12,6 +12,10 @@ from fencepost.histories.foreign.names import NameMapping, ResultMeaning
 CHECK_ANSWERS, IGNORE_ANSWERS = "check", "ignore"
 #: The key of `left_out` for etcd's watches, unless the model reads them.
 WATCH_FILES = "files of watches"
+_VALUE_NOT_FOUND = (
+    "a read says that it found nothing, but has a value, which was not checked; correct the history, or use --field to "
+    "ignore the field that is wrong"
+)
 
 
 class ReadGapKind(Enum):
@@ -47,6 +51,14 @@ class Doubt(NamedTuple):
     others: tuple[ResultMeaning, ...]
 
 
+class Numbering(NamedTuple):
+    """The function numbers of a file, the names that they were given, and other names that fit as well."""
+
+    numbers: tuple[int, ...]
+    assumed: tuple[str, ...]
+    other: tuple[str, ...]
+
+
 @dataclass(slots=True)
 class ReadContext:
     """The state that all steps from the file to the model's operations share.
@@ -75,6 +87,10 @@ class ReadContext:
     has_indexes: False for Porcupine's format, whose operations are known only by their lines.
     is_edn, time_unit_ns: whether the file is EDN, whose times are nanoseconds by default, and the length of the file's
         unit of time, if that is known.
+    numberings: the verdict stands only if each of these gives the same.
+    misnumbered: the error for function numbers that do not fit. It waits, because one about an unread field helps more.
+    has_found: a field such as `Found` says whether a key exists, so an empty value differs from none.
+    found_when_empty: that field's values in the reads of an empty string: True, or None where it is missing.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -102,6 +118,23 @@ class ReadContext:
     has_indexes: bool = True
     is_edn: bool = False
     time_unit_ns: int | None = None
+    numberings: list[Numbering] = field(default_factory=list)
+    misnumbered: Exception | None = None
+    has_found: bool = False
+    found_when_empty: set[bool | None] = field(default_factory=set)
+
+    def value_found(self, f: str, value: Any, is_found: bool | None) -> Any:
+        """Return the result of a read, given its value and whether it says that the key exists."""
+        self.has_found |= is_found is not None
+        if is_found is False:
+            if value and not self.is_verbatim and _VALUE_NOT_FOUND not in self.gaps:
+                self.gap(_VALUE_NOT_FOUND)
+            return None
+        if is_found and value is None and f == "get":  # Go's omitempty has left it out
+            value = ""
+        if value == "":
+            self.found_when_empty.add(is_found)
+        return value
 
     def begin_recording(self, unit: str) -> None:
         """Note that `exercise` has recorded the history. `unit` is the unit of its times: "ns" or "steps"."""

@@ -15,8 +15,9 @@ The fields are read as follows:
 - Other names of times, `Request`/`Response`, `Val` and `Arg` work too. The input's fields may stand next to `call`, and
   so may a `type` of `ok`, `fail` or `info`.
 - A compare-and-set has `[expected, new]`, `Arg1`/`Arg2`, `From`/`To` or `Old`/`New`.
-- The functions 0, 1, 2 are get, put, append with a key, and read, write, cas without. `--function 0=put` overrides
-  that.
+- The functions 0, 1, 2 are get, put, append with a key, and read, write, cas without, if all fields fit: no read has
+  an argument, and no write is always empty. Otherwise name them, as in `--function 0=put`. That is also needed if a
+  number is unused, and another fitting order changes the verdict.
 """
 
 import json
@@ -39,6 +40,7 @@ from fencepost.histories.formats.etcd_reports import etcd_output
 from fencepost.histories.formats.interval_times import IntervalTimes, time_fields
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.markers import is_marker
+from fencepost.histories.formats.numbered import OF_MAP, OF_REGISTER, NumberedFunctions
 from fencepost.histories.formats.outputs import Batch, Output, output_of, own_output, resolve_ok_fields, unwrapped
 from fencepost.histories.formats.scanning import BETWEEN_FORMS
 from fencepost.histories.formats.source import Lines
@@ -74,8 +76,6 @@ _TABLES = {"": {**outputs.FIELDS, **_INPUT, **_AROUND}, INPUT: _INPUT, OUTPUT: o
 _OUTCOME = frozenset({"error", "ok", "applied", "swapped", "found", "unknown"})
 #: Shared by all lines without extra fields, because an emptied dict does not release its memory.
 _NOTHING: dict[str, Any] = {}
-#: The functions by their numbers in Porcupine's own tests: for a map, and for a register.
-_NUMBERED = (("get", "put", "append"), ("read", "write", "cas"))
 _MOST_PLANS = 1_000
 _NO_RETURN = "but has no return; give it the time of its response"
 _SAY_OK = frozenset({"ok", "success", "succeeded", "applied", "swapped", "status", "outcome", "output"})
@@ -108,6 +108,7 @@ class _Reader:
         #: Caches the result of `_plan` for each combination of field names.
         self._plans: dict[tuple[str, ...], tuple[list[str], dict[str, str]]] = {}
         self._times = IntervalTimes(lines)
+        self._numbered = NumberedFunctions(lines)
         #: Our name -> the file's name, for the fields of the current line.
         self._written: dict[str, str] = {}
         #: The same for the fields of its input.
@@ -142,6 +143,7 @@ class _Reader:
             )
         if self._answered is not None:
             raise self._answered
+        self._numbered.conclude()
 
     def _batches(self, is_edn: bool) -> Iterator[Batch]:
         lines, templates = self._lines, self._templates
@@ -295,7 +297,7 @@ class _Reader:
                     f"the input is {literal(request_input):.60}; it must name the function as f or op"
                     + self._raw_advice()
                 )
-        invocation = IntervalOp._make(self._invocation(called, client, data))
+        invocation = IntervalOp._make(self._invocation(called, client, data, not has_input and answer is None))
         if answer is None and normalize_name(invocation.f) in QUERIES and not has_input:  # `value` holds the result
             answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
@@ -374,7 +376,7 @@ class _Reader:
         self._busy[client] = None
         return [self._open[identity]], [None]
 
-    def _invocation(self, time: int | None, client: Any, fields: dict[str, Any]) -> HistoryOp:
+    def _invocation(self, time: int | None, client: Any, fields: dict[str, Any], is_bare: bool = False) -> HistoryOp:
         if isinstance(client, float) and client.is_integer():
             client = int(client)
         if not isinstance(client, (int, str)):
@@ -385,6 +387,7 @@ class _Reader:
             request = next((name for name in fields if normalize_name(name) == normalize_name(str(f))), None)
             if request is not None:  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
                 fields = {"value": fields[request]}
+        number = f if type(f) is int and self._lines.reading.names.function(f) is None else None
         f = self._function(f, fields)
         if self._lines.reading.is_verbatim:
             key = fields.pop("key", None)
@@ -395,6 +398,8 @@ class _Reader:
         value = fields.pop("value", None)
         if normalize_name(f) in ATTEMPTS:
             if "expected" in fields and not (isinstance(value, list) and not fields["expected"]):
+                if value and "new" in fields:
+                    fields[StructField(self._input_names.get("value", "value"))] = value
                 value = [fields.pop("expected"), fields.pop("new") if "new" in fields else value]
             elif "new" in fields and not (isinstance(value, list) and not fields["new"]):
                 value = [value, fields.pop("new")]
@@ -404,7 +409,10 @@ class _Reader:
             if unread := fields.pop(name, None):  # Go writes zero values here for the other functions
                 fields[StructField(name)] = unread
         key = fields.pop("key", None)
-        return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields or _NOTHING, self._number)
+        op = HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields or _NOTHING, self._number)
+        if number is not None:
+            self._numbered.add(number, op, is_bare)
+        return op
 
     def _function(self, f: Any, fields: dict[str, Any]) -> str:
         if f is None or not isinstance(f, (str, int)):
@@ -418,12 +426,12 @@ class _Reader:
             name = sys.intern(str(f).lower())  # a `CallTable` compares functions by identity
             self._lines.reading.spellings.setdefault(name, {})[str(f)] = None
             return name
-        if type(f) is not int or not 0 <= f < len(_NUMBERED[0]) or self._lines.reading.is_verbatim:
+        if type(f) is not int or not 0 <= f < len(OF_MAP) or self._lines.reading.is_verbatim:
             raise self._error(
                 f"the function is {str(f).lower()}; give it a name, such as --function {str(f).lower()}=write"
                 + self._raw_advice()
             )
-        return _NUMBERED["key" not in fields or "new" in fields][f]
+        return (OF_REGISTER if "key" not in fields or "new" in fields else OF_MAP)[f]
 
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
         if self._lines.reading.is_raw:

@@ -73,7 +73,7 @@ class Output(NamedTuple):
 def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
     """Return the outcome that `fields`, named as in `FIELDS`, describe. Removes the fields that it uses."""
     f, take = normalize_name(f), fields.pop
-    if f in QUERIES and len(fields) == 1 and "value" in fields:  # fast path for plain reads
+    if f in QUERIES and len(fields) == 1 and fields.get("value", "") != "":  # fast path for plain reads
         return Output(OK, take("value"), None, fields)
     value, error, ok, found = take("value", None), take("error", None), take("ok", None), take("found", None)
     applied, unknown = take("applied", None), take("unknown", None)
@@ -89,7 +89,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         return Output(INFO, None, error, fields)
     if error is not None:
         if f in QUERIES and is_not_found(error):
-            return Output(OK, None, None, fields)
+            return Output(OK, lines.reading.value_found(f, value, False), None, fields)
         if not is_refusal(error) and (is_timeout(error) or not lines.reading.is_verbatim):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
         return (
@@ -112,9 +112,10 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
             fields[ANSWER] = value
         elif f == "delete" and found is not None:
             fields[ANSWER] = not _is_no(found)
+            lines.reading.has_found = True
         value = None
-    elif f in QUERIES and _is_no(found):
-        value = None
+    elif f in QUERIES:
+        value = lines.reading.value_found(f, value, None if found is None else not _is_no(found))
     return Output(OK, value, None, fields, None if ok is None or found is not None else not _is_no(ok))
 
 

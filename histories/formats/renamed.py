@@ -12,7 +12,7 @@ from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings, synonyms
 from fencepost.histories.foreign.operations import ANSWER, NEMESIS, HistoryOp
-from fencepost.histories.foreign.outcomes import ATTEMPTS, is_error, type_of
+from fencepost.histories.foreign.outcomes import ATTEMPTS, QUERIES, is_error, type_of
 
 _COMMON = {
     "type": "",
@@ -90,6 +90,10 @@ def _mapped(data: dict[Any, Any], side: str, reading: ReadContext) -> dict[Any, 
         fields["type"] = INFO
     elif fields.get("type") == OK and type_of(applied) != OK:
         fields["type"] = type_of(applied)
+    elif fields.get("type") == OK and (name := normalize_name(reading.names.function(f) or f)) in QUERIES:
+        if "found" in reading.names.fields.values():
+            own = next((key for key in fields if _SPELLINGS[OUTPUT].get(normalize_name(str(key))) == "value"), "value")
+            fields[own] = reading.value_found(name, fields.get(own), None if found is None else bool(found))
     elif fields.get("type") == OK and found is not None and not found:
         fields["value"] = None
     return fields

@@ -10,8 +10,8 @@
 
 Without the option, results that are evidently earlier values are read as `previous`, with a note. If several meanings
 are plausible, the history is checked with each. Unless they agree, the verdict is `unknown` and names the options.
-A result or an argument that the model cannot use gives `unknown` too. Exceptions are a count of 1, the revision that a
-put or a write returns, a constant timeout, and the argument of a read that has a key.
+A result or an argument that the model cannot use gives `unknown` too. Exceptions are zero values, and
+acknowledgments such as a count of 1.
 """
 
 from collections import Counter

@@ -264,6 +264,8 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
         _words(name) == ["id"] and distinct == len(in_invocations) > 0
     ):
         return None
+    if named == "found" and (empty := [use for use in uses if use.value is True and use.call.result == ""]):
+        return _Suspect(named, empty[0].call)
     if named == "applied":
         uses = [use for use in uses if use.value not in _HTTP_SUCCESS]
     live = [use for use in uses if _is_informative(name, use)]

@@ -3,15 +3,17 @@
     put(("x", "1")), append(("x", "2")), get("x") -> "12"       valid
     get("x") -> "1"                                             invalid: got '1' but 'x' holds ''
 
-An absent key reads as the empty string or as nil. The two are equal here, as in Porcupine's kv model.
+An absent key reads as the empty string or as nil. The two are equal here, as in Porcupine's kv model, unless
+the history says whether each key was found.
 """
 
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 from fencepost.checkers.core.budget import Spend
-from fencepost.checkers.linearizability.models.base import unknown_function
+from fencepost.checkers.linearizability.models.base import Step, unknown_function
 from fencepost.checkers.linearizability.models.effects import (
     ADDED,
     ALWAYS_SAME,
@@ -24,8 +26,9 @@ from fencepost.checkers.linearizability.models.effects import (
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, done, hashable, operation_of, pair_of
 from fencepost.checkers.linearizability.near_linear import appends
-from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.histories.errors import LineError
+from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import ResultMeaning
 from fencepost.histories.interpretation.keys import split_keys
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
@@ -104,6 +107,45 @@ class KeyValue(EffectModel):
         return self
 
 
+@dataclass(frozen=True, slots=True)
+class _WithAbsence(KeyValue):
+    """A map in which an absent key, whose state is None, differs from one with the empty string.
+
+    is_empty_found: a get of the empty string has found its key. Otherwise it may mean either.
+    """
+
+    is_empty_found: bool = True
+
+    def init(self) -> Hashable:
+        return None
+
+    def init_part(self, part: Hashable) -> Hashable:
+        return dict(self.initial).get(part)
+
+    def step(self, state: Any, operation: Operation) -> Step:
+        f, result = operation.f, operation.result
+        if f == "try-delete":
+            return None if result == (state is not None) else Inconsistent(self.refusal(state, operation))
+        if f == "get":
+            is_legal = (
+                operation.crashed or result == state or (result == "" and state is None and not self.is_empty_found)
+            )
+            return state if is_legal else Inconsistent(self.refusal(state, operation))
+        after = KeyValue.step(self, "" if state is None else state, operation)
+        return None if f.endswith("delete") and not isinstance(after, Inconsistent) else after
+
+
+def honouring_found(model: KeyValue, operations: Sequence[Operation], reading: ReadContext) -> KeyValue:
+    """Return the model for a history that says whether keys exist. Without empty values, the faster one is exact."""
+    flags = reading.found_when_empty
+    if len(flags) > 1:
+        reading.gap("only some reads of an empty value say whether they found their key; write that field in all")
+    pairs = (operation.argument for operation in operations if operation.f.endswith(("put", "append")))
+    if True in flags or any(value in ("", None) for _, value in chain(model.initial, pairs)):
+        return _WithAbsence(initial=model.initial, is_empty_found=None not in flags)
+    return model
+
+
 KV = KeyValue()
 
 
@@ -180,7 +222,6 @@ _READ = Reader(
         "delete": {ResultMeaning.PREVIOUS: "get-and-delete", ResultMeaning.CHANGED: "try-delete"},
     },
     answering=dict.fromkeys(("try-delete", *_WITH_PREVIOUS), _with_answer),
-    numbering=("put",),
 )
 
 KINDS = (

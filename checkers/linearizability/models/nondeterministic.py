@@ -10,7 +10,7 @@ One example is a log whose producers retry without idempotence, so that an appen
 `KINDS` registers this log for `--model`; its histories are read like those of the plain log.
 """
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import repeat
 from typing import Any, ClassVar, Protocol, cast
@@ -20,7 +20,7 @@ from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.log import KINDS as LOG_KINDS
 from fencepost.checkers.linearizability.models.log import Log
 from fencepost.checkers.linearizability.models.reading import exchange, hashable
-from fencepost.checkers.linearizability.operation import Inconsistent, ModelError, Operation
+from fencepost.checkers.linearizability.operation import Inconsistent, ModelError, Operation, outcome_of
 from fencepost.histories.foreign.names import ResultMeaning
 
 #: The optional members of a model that a specification has with the same meaning.
@@ -81,7 +81,10 @@ class Nondeterministic(SequentialModel):
     def step(self, state: Any, operation: Operation) -> Step:
         """The operation is illegal only if it is illegal in every possible state."""
         if len(state) == 1:  # the usual case, which needs no merging
-            stepped = self.choice.step(state[0], operation)
+            try:
+                stepped = self.choice.step(state[0], operation)
+            except Inconsistent as rejection:
+                return rejection.with_traceback(None)
             if type(stepped) is list:
                 if not stepped:
                     return _NO_NEXT_STATE
@@ -91,7 +94,14 @@ class Nondeterministic(SequentialModel):
                     if not self._has_readonly or not self.readonly(operation):
                         return (stepped[0],)
             return stepped if isinstance(stepped, Inconsistent) else self._merged(state, operation, [stepped])
-        return self._merged(state, operation, map(self.choice.step, state, repeat(operation)))
+        try:
+            return self._merged(state, operation, map(self.choice.step, state, repeat(operation)))
+        except Inconsistent:  # it rules out only one of the states
+            return self._merged(state, operation, [outcome_of(self._listed, possible, operation) for possible in state])
+
+    def _listed(self, state: Any, operation: Operation) -> Any:
+        stepped = self.choice.step(state, operation)
+        return list(stepped) if isinstance(stepped, Iterator) else stepped
 
     def _merged(self, state: tuple[Any, ...], operation: Operation, outcomes: Iterable[Any]) -> Step:
         """Return the set of next states, given the specification's outcome in each possible state."""
@@ -102,7 +112,7 @@ class Nondeterministic(SequentialModel):
             if isinstance(stepped, Inconsistent):
                 reasons[stepped.reason] = None
                 continue
-            if stepped is None or isinstance(stepped, int):
+            if type(stepped) is not list and _is_no_collection(stepped):
                 raise ModelError(
                     f"model {self.name}: `step` returned {stepped!r} for {operation.words():.80}; return a list of the "
                     "next states, or Inconsistent(reason) to reject an operation"
@@ -133,6 +143,10 @@ class Nondeterministic(SequentialModel):
 
     def _describe_state(self, state: tuple[Any, ...]) -> str:
         return " or ".join(str(cast(Any, self.choice).describe_state(possible)) for possible in state)
+
+
+def _is_no_collection(stepped: Any) -> bool:
+    return stepped is None or isinstance(stepped, int | BaseException) or (isinstance(stepped, str) and " " in stepped)
 
 
 def _canonical(states: Iterable[Any]) -> tuple[Any, ...]:

@@ -49,7 +49,6 @@ class Reader:
     answers: for each meaning of a write's result that the model can check, such as "the previous value", the function
         name that such a call is given.
     answering: the conversion of each function that `answers` names.
-    numbering: the commands that may return a number which is no part of the object, such as a revision.
     """
 
     model: str
@@ -62,7 +61,6 @@ class Reader:
     refine: Callable[[Recorded, ReadContext], None] | None = None
     answers: Checkable = field(default_factory=dict)
     answering: Mapping[str, Conversion] = field(default_factory=dict)
-    numbering: tuple[str, ...] = ()
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """Return the operations. Raises HistoryError for calls that the model does not support."""
@@ -76,7 +74,7 @@ class Reader:
     def read(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Recorded:
         """Return the operations, and record notes and counts in `reading`. For `per_key`, see `interpret_calls`."""
         calls, earlier_gaps = self._interpreted(calls, reading, per_key)
-        unused = UnusedValues(self.model, self.numbering, reading)
+        unused = UnusedValues(self.model, reading)
         operations = self._converted(paced(calls, reading.spend), unused, reading)
         if self.refine is not None:
             self.refine(operations, reading)
@@ -88,7 +86,7 @@ class Reader:
         if isinstance(calls, CallTable) and self.refine is None:
             sample = Sample(calls, self._function_synonyms, per_key, self.fields)
             if chosen := sample.choose(partial(self._is_plain, reading), partial(self._needs_all, reading)):
-                unused = UnusedValues(self.model, self.numbering, reading)
+                unused = UnusedValues(self.model, reading)
                 for batch in sample.merged(self._interpreted(chosen, reading, per_key)[0], reading):
                     reading.spend()
                     yield self._converted(batch, unused, reading)

@@ -137,7 +137,6 @@ _reader = partial(
     Reader,
     answers={"write": {ResultMeaning.PREVIOUS: "get-and-write"}},
     answering={"get-and-write": exchange},
-    numbering=("write", "cas"),
 )
 
 KINDS = (

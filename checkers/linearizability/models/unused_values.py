@@ -3,14 +3,13 @@
 A value is unused if the call gives the same operation without it. It then prevents VALID, unless it cannot matter.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
 
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.foreign.context import ReadContext
-from fencepost.histories.foreign.outcomes import is_success
+from fencepost.histories.foreign.outcomes import COMMANDS, is_success
 from fencepost.histories.pairing import OK, Call
 from fencepost.histories.text.notation import literal
 from fencepost.histories.text.suggestions import ignoring
@@ -20,22 +19,18 @@ Conversion = Callable[[Call], Operation | None]
 
 
 class UnusedValues:
-    """Accounts for the values of one history in `reading`.
+    """Accounts for the values of one history in `reading`."""
 
-    numbering: the functions that may return a number which is no part of the object, such as a revision.
-    """
-
-    def __init__(self, model: str, numbering: Collection[str], reading: ReadContext) -> None:
-        self._model, self._numbering, self._reading = model, numbering, reading
+    def __init__(self, model: str, reading: ReadContext) -> None:
+        self._model, self._reading = model, reading
         #: Calls of one shape are converted alike, so one that uses its value speaks for all.
         self._is_used: dict[tuple[object, ...], bool] = {}
-        self._first_arguments: dict[str, Any] = {}
         self._reported: set[tuple[str, str]] = set()
 
     def account_for(self, call: Call, operation: Operation, convert: Conversion) -> None:
         """Check whether converting a successful call to `operation` has dropped its argument or its result.
 
-        That gives a gap, unless the value cannot matter, like a constant timeout or a count of 1.
+        That gives a gap, unless it is a zero value, or an acknowledgment such as a count of 1.
         """
         argument, result = call.argument, call.result
         if call.type != OK:
@@ -43,14 +38,11 @@ class UnusedValues:
         has_result = result is not None and result is not operation.result and result not in (argument, call.key, "")
         if has_result and self._is_dropped("result", call, operation, convert) and not is_success(result):
             self._reading.left_out[f"results of {call.f}"] += 1
-            if result != 1 and not (type(result) is int and call.f in self._numbering):
+            if result != 1 and not (result == 0 and call.f in COMMANDS):
                 self._report("result", call)
         has_argument = argument and argument is not operation.argument and argument not in (operation.result, call.key)
         if has_argument and self._is_dropped("argument", call, operation, convert):
-            is_constant = self._first_arguments.setdefault(call.f, argument) == argument
-            is_timeout = is_constant and isinstance(argument, int | float) and call.f != "delete"
-            if not is_timeout and not (call.key is not None and call.f in ("read", "sync-read", "get")):
-                self._report("argument", call)
+            self._report("argument", call)
 
     def _is_dropped(self, part: str, call: Call, operation: Operation, convert: Conversion) -> bool:
         shape = part, call.f, call.key is None, type(call.argument), type(call.result)

@@ -153,6 +153,18 @@ def _cas(call: Call) -> Operation | None:
     )
 
 
+def _validate(calls: Sequence[Call]) -> None:
+    """Raise HistoryError if calls have succeeded, but none has a version."""
+    done = next((call for call in calls if call.type == OK), None)
+    if done and all(
+        call.extra_ok.get("version") is None and call.extra_invoke.get("expected_version") is None for call in calls
+    ):
+        raise LineError(
+            f"line {done.line}: no operation has a field version; name it with --field NAME=version, or use --model "
+            "cas-register. Values such as [version value] need a model of your own"
+        )
+
+
 KINDS = (
     ModelKind(
         "versioned-register",
@@ -162,6 +174,7 @@ KINDS = (
             "versioned-register",
             {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
             fields=("version", "expected_version"),
+            validate=_validate,
             # A call that failed with "not found" is checked as a read that found nothing.
             negative_answers=ANSWERS,
         ),

@@ -27,7 +27,7 @@ from fencepost.checkers.core.budget import Budget, Exhausted, paced
 from fencepost.checkers.core.claims import ClaimId, ClaimKind
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
-from fencepost.harness.results.checking.doubts import disagreement, unread_values
+from fencepost.harness.results.checking.doubts import disagreement, other_numbering, unread_values
 from fencepost.harness.results.checking.initial_values import (
     COMMON_INITIAL,
     initial_for,
@@ -252,31 +252,36 @@ def _check(
         questions = Questions(request.own, request.reader, calls, request.options, reading)
         request = replace(request, own_reader=questions.assumed)
     _check_calls(request, calls, options, reading, budget, outcome)
+    if reading.misnumbered is not None:
+        raise reading.misnumbered
     if silence is not None:
         outcome.evidence.gaps = [silence]
     if reading.is_recording and (refusal := gap_of_faults(faults)):
         outcome.evidence.gap(refusal)
 
-    def is_violated(reader: VerbatimReader | None = request.own_reader, **changes: Any) -> bool:
+    def is_violated(
+        reader: VerbatimReader | None = request.own_reader, read: Sequence[Call] = calls, **changes: Any
+    ) -> bool:
         """Check the history again with another meaning of its results. Raises Exhausted if undecided."""
         other, again = (
             replace(reading, notes=[], left_out=Counter(), kinds_and_gaps=[], doubts=[], **changes),
             CheckOutcome(),
         )
-        _check_calls(replace(request, own_reader=reader), calls, options, other, budget, again)
+        _check_calls(replace(request, own_reader=reader), read, options, other, budget, again)
         budget.spend(0)
         if again.summary.is_undecided and not again.violated:
             raise Exhausted("the memory limit")
         return again.violated
 
-    if (reading.doubts or questions) and not outcome.summary.is_undecided:
+    if (reading.doubts or reading.numberings or questions) and not outcome.summary.is_undecided:
         # Until the other meanings agree, there is no violation to show.
         first, outcome.violated = copy(outcome), False
         outcome.summary, outcome.is_doubted = replace(outcome.summary, words=""), True
         if (
             gap := questions.first(first.violated, is_violated)
             if questions
-            else disagreement(
+            else other_numbering(reading.numberings, calls, first.violated, lambda renamed: is_violated(read=renamed))
+            or disagreement(
                 reading.doubts, first.violated, lambda own: is_violated(names=reading.names.with_results(own))
             )
         ):

@@ -1,11 +1,13 @@
 """Accounts for the values that a check has not used, and checks again with each plausible meaning of a result."""
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from itertools import product
 
 from fencepost.checkers.linearizability.models.unused_values import unused_words
 from fencepost.harness.results.checking.models import SESSION_MODELS
-from fencepost.histories.foreign.context import Doubt
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.foreign.context import Doubt, Numbering
 from fencepost.histories.foreign.names import ResultMeaning, normalize_name
 from fencepost.histories.foreign.outcomes import QUERIES
 from fencepost.histories.pairing import OK, Call
@@ -45,6 +47,31 @@ def disagreement(
     return None
 
 
+def other_numbering(
+    numberings: Sequence[Numbering],
+    calls: Sequence[Call],
+    was_violated: bool,
+    is_violated: Callable[[Sequence[Call]], bool],
+) -> str | None:
+    """Return a reason for UNKNOWN if the verdict depends on what the numbers of the functions mean; otherwise None."""
+    for numbers, assumed, other in numberings:
+        names = dict(zip(assumed, other, strict=True))
+        with suppress(HistoryError):  # the model has no such function
+            if is_violated([_renamed(call, names.get(call.f, call.f)) for call in calls]) != was_violated:
+                first, second = (",".join(map("{}={}".format, numbers, own)) for own in (assumed, other))
+                return (
+                    "the verdict depends on what the numbers of the functions mean; "
+                    f"add --function {first} or --function {second}"
+                )
+    return None
+
+
+def _renamed(call: Call, f: str) -> Call:
+    if (f in QUERIES) != (call.f in QUERIES):  # the line's only value has the other role
+        return call._replace(f=f, argument=call.result, result=call.argument)
+    return call if f == call.f else call._replace(f=f)
+
+
 def _advice(doubt: Doubt, other: str, was_violated: bool) -> str:
     failing, passing = (doubt.assumed, other) if was_violated else (other, doubt.assumed)
     return (
@@ -60,10 +87,8 @@ def unread_values(model: str, calls: Sequence[Call], order_fields: Sequence[str]
     """
     done = [call for call in calls if call.type == OK]
     if model in _WITH_PLAIN_READS:
-        reads = [call for call in done if call.key is None and normalize_name(call.f) in QUERIES]
-        named = {literal(call.argument): call for call in reads if call.argument and call.argument != call.result}
-        # One constant number is a timeout.
-        if odd := [call for call in named.values() if len(named) > 1 or not isinstance(call.argument, int | float)]:
+        reads = (call for call in done if call.argument and normalize_name(call.f) in QUERIES)
+        if odd := [call for call in reads if call.argument not in (call.result, call.key)]:
             yield unused_words(model, "argument", odd[0])
     if (
         model in ("rw-register", "list-append")

@@ -13,7 +13,7 @@ from fencepost.checkers.linearizability.models import MODELS
 from fencepost.checkers.linearizability.models.base import initial_state
 from fencepost.checkers.linearizability.models.reading import Reader
 from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
-from fencepost.checkers.linearizability.operation import Inconsistent, Model, ModelError, Operation
+from fencepost.checkers.linearizability.operation import Inconsistent, Model, ModelError, Operation, outcome_of
 from fencepost.harness.runtime.user_code import execute, read_source
 from fencepost.histories.errors import FencepostError, InputError, error_words
 
@@ -135,7 +135,7 @@ def _kind_of(operation: Operation) -> str:
 def _rejects(model: Model, state: Any, operation: Operation, other_results: Iterable[Any]) -> bool:
     for result in chain([operation.result], other_results):
         with suppress(Exception):
-            if isinstance(model.step(state, operation._replace(result=result)), Inconsistent):
+            if isinstance(outcome_of(model.step, state, operation._replace(result=result)), Inconsistent):
                 return True
     return False
 

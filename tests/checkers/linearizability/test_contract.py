@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import count
+from itertools import count, product
 from typing import Any
 
 import pytest
@@ -153,3 +153,64 @@ def test_a_misplaced_inconsistent_is_not_a_state(engine: Any, rejection: Any) ->
     model: Any = Given([0] if has_choices else 0, lambda *_: rejection)
     with pytest.raises(ValueError, match="returned Inconsistent as a state"):
         linearizable(in_turn(("f",)), Nondeterministic(model) if has_choices else model, engine=engine)
+
+
+STALE = in_turn(("write", 1), ("read", None, 1), ("write", 2), ("read", None, 1), ("write", 3))
+
+
+def register(reject: Callable[[Any], Any]) -> Callable[[Any, Operation], Any]:
+    return lambda state, op: op.argument if op.f == "write" else state if op.result == state else reject(state)
+
+
+def raising(_: Any) -> None:
+    raise Inconsistent("stale")
+
+
+def forgetting(_: Any) -> None:
+    Inconsistent("stale")
+
+
+def test_a_model_may_raise_inconsistent(engine: Any) -> None:
+    step = register(raising)
+    choice = Nondeterministic(Given([0], lambda state, op: (step(state, op) + more for more in (0, 10))))
+    for model in (Given(0, step), choice):
+        assert linearizable(STALE[:3], model, engine=engine).verdict == "valid"
+        assert linearizable(STALE, model, engine=engine).counterexamples[0][1].operation == STALE[3]
+
+
+@pytest.mark.parametrize("history", [STALE, STALE[:4]])
+@pytest.mark.parametrize(
+    ("initial", "reject"),
+    [
+        (0, lambda _: None),
+        *product([0, None], [forgetting, ValueError, lambda _: "stale", lambda state: (state, False)]),
+    ],
+)
+def test_a_mistaken_rejection_is_refused(engine: Any, initial: Any, reject: Any, history: list[Operation]) -> None:
+    with pytest.raises(ValueError, match=r"Inconsistent\(reason\)"):
+        linearizable(history, Given(initial, register(reject)), engine=engine)
+
+
+def with_prepared_rejection(state: Any, op: Operation) -> Any:
+    rejection = Inconsistent("no")
+    if op.f == "clear":
+        return None
+    return state if op.f == "write" else rejection
+
+
+@pytest.mark.parametrize(
+    "model",
+    [
+        Given(0, with_prepared_rejection),
+        Given(None, with_prepared_rejection),
+        Given(0, lambda _, op: op.argument),
+        Given(0, lambda state, op: None if op.result else state),
+        Given(2, lambda state, _: state - 1 or None),
+        Given(0, lambda state, _: NO if state == "is full" else "is full" if state else 1),
+        Given(None, lambda state, _: None if state else "is on"),
+        Given(None, lambda _, op: (op.result, False)),
+        Given((), lambda state, op: (state, bool(op.result))),
+    ],
+)
+def test_none_a_text_and_a_pair_can_be_states(engine: Any, model: Any) -> None:
+    assert linearizable(in_turn(("write", "a b"), ("clear", None, True)), model, engine=engine).verdict == "valid"

@@ -28,7 +28,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 def put(value: str, **more: Any) -> Fields:
-    return {"Op": 1, "Key": "k", "Value": value, **more}
+    return {"Op": "put", "Key": "k", "Value": value, **more}
 
 
 GET = {"Op": 0, "Key": "k", "Value": ""}
@@ -283,8 +283,8 @@ def test_a_whole_operation_may_have_one_field_for_argument_and_result(check: Che
         check(
             "kv",
             [
-                {"start": 1, "end": 2, "op": 1, "key": "k", "value": "a", "status": 200, "id": 1},
-                {"start": 3, "end": 4, "op": 0, "key": "k", "value": read, "status": 200, "id": 2},
+                {"start": 1, "end": 2, "op": "put", "key": "k", "value": "a", "status": 200, "id": 1},
+                {"start": 3, "end": 4, "op": "get", "key": "k", "value": read, "status": 200, "id": 2},
             ],
         ).verdict
         for read in "ab"
