@@ -48,6 +48,10 @@ class NoteKind(StrEnum):
     GROWING_QUEUE = "growing-queue"
     #: Input is missing or repeated in a place that the verdict does not depend on.
     OPTIONAL_EFFECT = "optional-effect"
+    #: A dependency's refusal ended before the service had given up.
+    STILL_RETRYING = "still-retrying"
+    #: A group began at the end of a topic that already had records.
+    BEGAN_AT_END = "began-at-end"
     #: A group had records left when the application ended.
     WORK_LEFT = "work-left"
     #: A procedure split the cluster for a while, or left nodes stopped.

@@ -21,6 +21,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.kafka.application import coverage, expiry, rules
+from fencepost.checkers.kafka.application.blockade import retrying_notes
 from fencepost.checkers.kafka.application.groups import commit_beyond_end
 from fencepost.checkers.kafka.application.outputs import OutputCheck
 from fencepost.checkers.kafka.application.pipelines.account import Account
@@ -98,6 +99,7 @@ class Application(ApplicationWrites):
         self._check_flows(flows, progress, end)
         self._note_expiry()
         self._note_untried_order()
+        self.notes += retrying_notes(self.reader)
         self._check_exhausted(accounts)
         self._check_verification(progress, end)
         whole = self.turn_to(ClaimId(ClaimKind.COMPLETE_RUN))

@@ -68,6 +68,7 @@ def not_covered(
     limits = chain(_unchecked_reads(reader), _unchecked_writes(reader, losses), _other_limits(reader, losses, progress))
     phrases = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in limits if names]
     phrases += [f"the output of {consumer}" for consumer in reader.effects.unchecked]
+    phrases += reader.effects.left_out
     if app_header.baseline is not None:
         phrases.append(f"mistakes that the runs without faults make too ({flags.VERIFY})")
     if not reader.faults:

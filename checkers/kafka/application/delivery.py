@@ -3,16 +3,19 @@
 *NoSkippedInput.* Example: a consumer starts at `latest`, and is killed before its first commit. Its next process
 begins at the new end of the log, and commits there. The requests alone show that loss, so this holds for every group
 that reads a fed topic, whether or not its output is known. Aborted records do not count, nor those that were deleted
-before the commit, nor those that the setup has committed past.
+before the commit, nor those that the setup has committed past. If a group first begins at the end, the records from
+before its start and before the feed are a note. If a skip could hide between two groups, the run is UNKNOWN.
 """
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.outcomes import Outcome
 from fencepost.checkers.kafka.application import expiry
+from fencepost.checkers.kafka.application.group_fetches import GroupFetches, start_at_end
 from fencepost.checkers.kafka.application.identities import change_of_group
-from fencepost.checkers.kafka.application.pipelines import blame
+from fencepost.checkers.kafka.application.pipelines import blame, resumption
 from fencepost.checkers.kafka.application.pipelines.account import Account
 from fencepost.checkers.kafka.application.pipelines.findings import about_input
 from fencepost.checkers.kafka.application.pipelines.sides import stored_in
@@ -23,7 +26,6 @@ from fencepost.checkers.kafka.guarantees.damage import NAMED_RECORDS, Damage, Pa
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Stored
 from fencepost.histories.event import Event
 from fencepost.histories.text.plurals import count
-from fencepost.histories.vocabulary import AppFetch
 
 
 class GroupDelivery(NamedTuple):
@@ -31,12 +33,31 @@ class GroupDelivery(NamedTuple):
 
     passed: the number of records that it has committed past.
     unsent: those of them that no member was sent.
+    doubtful, rivals: the number of those that may have been sent only to other groups, and the names of those groups.
+    earlier: the number of records that it has left out by beginning at the end.
     """
 
     group: Group
     topic: str
     passed: int
     unsent: Sequence[Stored]
+    doubtful: int
+    rivals: Sequence[str]
+    earlier: int
+
+    @property
+    def question(self) -> str:
+        return (
+            f"group {self.group.name} committed past {count(self.doubtful, 'record')} of {self.topic} that only group "
+            f"{' or '.join(self.rivals)} may have fetched; give each consumer its own client.id to tell them apart"
+        )
+
+    @property
+    def note(self) -> Note:
+        what = (
+            f"group {self.group.name} began at the end of {self.topic}, after {count(self.earlier, 'earlier record')}"
+        )
+        return Note.of(NoteKind.BEGAN_AT_END, self.group.name, what)
 
 
 def deliveries(progress: ApplicationProgress) -> Iterator[GroupDelivery]:
@@ -45,22 +66,31 @@ def deliveries(progress: ApplicationProgress) -> Iterator[GroupDelivery]:
     for topic in reader.app_header.fed:
         records = list(stored_in(reader, [topic]))
         for group in reader.groups.values():
-            passed, unsent = 0, []
+            passed = doubtful = earlier = 0
+            unsent: list[Stored] = []
+            rivals: set[str] = set()
             for partition in reader.of_topics([topic]):
                 # The broker moves the offset of a share group, which has rules of its own.
                 if group.name not in partition.commits or group.name in reader.shared.get(partition.key, {}):
                     continue
-                sent, sends = _sent_offsets(progress, group, partition), set(partition.sends)
+                fetches, sends = GroupFetches(progress, group, partition), set(partition.sends)
                 offsets = _passed_offsets(reader, group, partition)
                 own = [record for record in records if record.send in sends and record.offset in offsets]
-                passed += len(own)
-                unsent += [
+                start = start_at_end(reader, partition, group.name, fetches.reads)
+                due = [record for record in own if record.offset >= start]
+                passed += len(due)
+                earlier += len(own) - len(due)
+                unproven = [
                     record
-                    for record in own
-                    if record.offset not in sent and not _was_deleted_first(reader, group, partition, record.offset)
+                    for record in due
+                    if record.offset not in fetches.sent or fetches.may_hide_skip(record.offset)
+                    if not _was_deleted_first(reader, group, partition, record.offset)
                 ]
-            if passed:
-                yield GroupDelivery(group, topic, passed, unsent)
+                unsent += [record for record in unproven if record.offset not in fetches.sent]
+                doubtful += sum(record.offset in fetches.sent for record in unproven)
+                rivals.update(fetches.rivals)
+            if passed or earlier:
+                yield GroupDelivery(group, topic, passed, unsent, doubtful, sorted(rivals), earlier)
 
 
 def undelivered(
@@ -79,7 +109,8 @@ def undelivered(
     if known.issuperset(delivery.unsent):
         return None
     group, first = delivery.group, delivery.unsent[0]
-    why, events = blame.never_read(reader, first) or (Party.APPLICATION.blamed("only other consumers fetched it"), ())
+    explained = resumption.past_commit(reader, first) or blame.never_read(reader, first)
+    why, events = explained or (Party.APPLICATION.blamed("only other consumers fetched it"), ())
     if change := change_of_group(reader, delivery.topic, group.instances):
         why, events = change.blame, (change.new.index,)
     return Damage(
@@ -98,30 +129,6 @@ def _passed_offsets(reader: ApplicationReader, group: Group, partition: Partitio
     commits = partition.commits[group.name]
     of_setup = [commit.offset for commit in commits if commit.event.index < reader.app_header.first_event]
     return range(of_setup[-1] if of_setup else 0, commits[-1].offset)
-
-
-def _sent_offsets(progress: ApplicationProgress, group: Group, partition: Partition) -> set[int]:
-    """Return the offsets that were sent to a group's members.
-
-    A fetch names no group. So each fetch of a member's instance counts, unless its client id is another group's.
-    """
-    reader = progress.reader
-    own = [*group.membership, *(commit for commit in reader.commit_attempts if commit.key == group.name)]
-    instances = {request.instance for request in own}
-    foreign = {
-        (request.instance, request.client_id)
-        for other in reader.groups.values()
-        if other.name not in progress.replaced and group.membership
-        for request in other.membership
-    } - {(request.instance, request.client_id) for request in own}
-    return {
-        offset
-        for read in partition.reads
-        if isinstance(read.answer, AppFetch)
-        and read.instance in instances
-        and (read.instance, read.answer.client_id) not in foreign
-        for offset in read.offsets
-    }
 
 
 def _was_deleted_first(reader: ApplicationReader, group: Group, partition: Partition, offset: int) -> bool:

@@ -41,6 +41,7 @@ class FoundPipeline(NamedTuple):
     keeps_last: the place holds only the latest input of each key, like a table with upserts.
     after_stop: the inputs whose outputs appeared only when Fencepost stopped the application.
     copies: a question, if inputs have more than `most` outputs even without faults.
+    most_by_input: input -> how many outputs it may have in all, where its own number without faults replaces `most`.
     """
 
     service: str
@@ -61,6 +62,7 @@ class FoundPipeline(NamedTuple):
     keeps_last: bool = False
     after_stop: Sequence[str] = ()
     copies: str = ""
+    most_by_input: Mapping[str, int] = {}
 
     @property
     def places(self) -> list[str]:
@@ -104,6 +106,7 @@ class FoundEffects(NamedTuple):
     sources: the topics whose consumers write to some topic, table or file.
     unchecked: a phrase for each other consumer, whose output therefore was not checked.
     keepers: the places in which a sweep's unusual input, such as a poison pill, was dead-lettered.
+    left_out: a phrase for each field or number that was not compared with the runs without faults.
     """
 
     pipelines: Sequence[FoundPipeline] = ()
@@ -117,6 +120,7 @@ class FoundEffects(NamedTuple):
     unchecked: Sequence[str] = ()
     partial: Sequence[PartialRequest] = ()
     keepers: Sequence[str] = ()
+    left_out: Sequence[str] = ()
 
     def to_data(self) -> dict[str, Any]:
         """Return the found outputs as JSON data, for the header of a history."""

@@ -62,6 +62,10 @@ class OutputCheck:
             self._checker.compared(rules.SKIPPED, delivery.passed)
             damage = undelivered(self._reader, delivery, self._with_skips, end)
             self._checker.found(rules.SKIPPED, damage, [delivery.topic])
+            if delivery.doubtful and not self._app_header.allows(rules.SKIPPED, delivery.topic):
+                self._checker.gap(delivery.question)
+            if delivery.earlier:
+                self._checker.notes.append(delivery.note)
 
     def _check_identities(self, accounts: Sequence[Account]) -> None:
         self._checker.compared(

@@ -251,9 +251,10 @@ class _Teller:
             yield _step(self._input.send.sent, Act.OTHER, f"the record came to {it}, and nobody fetched it")
             if (deletion := expiry.deletion_of(partition, offset)) is not None:
                 yield _step(deletion, Act.OTHER, "retention deleted it", has_failed=True)
-            for read in [read for read in reads if read.from_offset > offset][:1]:
-                text = f"{self._who(read.instance or 0)} went on behind it, at offset {read.from_offset}"
-                yield _step(read.answer, Act.FETCH, text, read.instance)
+        beyond = [read for read in reads if read.from_offset > offset]
+        for read in [read for read in beyond if not deliveries or read.answer.index in self._damage.others][:1]:
+            text = f"{self._who(read.instance or 0)} went on behind it, at offset {read.from_offset}"
+            yield _step(read.answer, Act.FETCH, text, read.instance)
         yield from self._acknowledgements(partition.key, offset)
         commits = [commit for commit in commits if not isinstance(commit, ev.AppAcknowledge)]
         for commit in [commit for commit in commits if commit.offsets[partition.key] > offset]:

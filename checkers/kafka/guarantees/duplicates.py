@@ -163,13 +163,17 @@ def _blame(surplus: _Surplus) -> Blame:
     one, other = first.send, second.send
     # A library's retry keeps the record's timestamp. The application's own gets a new one.
     is_restamped = one.stamps[first.place : first.place + 1] != other.stamps[second.place : second.place + 1]
-    if one.has_hidden_retries or (one is not other and not is_restamped and not one.is_idempotent):
+    # Only the same process can retry. Another may repeat the timestamp too, as Kafka Streams copies that of the input.
+    is_retry = one is not other and not is_restamped and (one.owner, one.life) == (other.owner, other.life)
+    if one.has_hidden_retries or (is_retry and not one.is_idempotent):
         return Party.SETTING.blamed(
             f"the {one.producer} got no acknowledgement, and retried with enable.idempotence=false",
             "Set enable.idempotence=true",
         )
     if one is other or (one.sequenced is not None and one.sequenced == other.sequenced):
         return Party.CLUSTER.blamed("it appended one batch twice")
+    if one.owner != other.owner and None not in (one.owner, other.owner):
+        return Party.APPLICATION.blamed(f"instances {one.owner} and {other.owner} each wrote it")
     if one.life != other.life:
         return Party.APPLICATION.blamed(
             f"instance {one.owner} was stopped, and wrote the same again after its restart",

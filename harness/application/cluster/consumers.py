@@ -19,6 +19,14 @@ def consumers_in(events: Sequence[Event], deployment: Deployment) -> list[Servic
     for event in events:
         if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID and topic_of(event.key) in written:
             reads.add((services[event.instance], topic_of(event.key)))
+    # Kafka Streams passes records to itself through such topics, so what follows is the work of its real input.
+    named = {*deployment.fed, *deployment.expected.topics}
+    reads -= {
+        (services[event.instance], topic)
+        for event in events
+        if isinstance(event, AppProduce) and event.client_id != OWN_CLIENT_ID
+        if INTERNAL_TOPIC.search(topic := topic_of(event.key)) and topic not in named
+    }
     has_pipeline = any(not pipeline.inputs for pipeline in deployment.expected.pipelines)
     handlers = [ServiceInput(endpoint.service or "", REQUESTS, has_pipeline) for endpoint in deployment.endpoints[:1]]
     return handlers + [

@@ -15,7 +15,7 @@ from itertools import accumulate, pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.harness.application.cluster.blockade import Blockade
+from fencepost.checkers.kafka.application.blockade import Blockade
 from fencepost.harness.application.cluster.feeder import Feeder, least_us
 from fencepost.harness.application.cluster.request_sender import RequestSender
 from fencepost.harness.application.cluster.run_context import RunContext
@@ -44,6 +44,8 @@ _PATIENCE_US = 70_000_000
 _RECOVERY_US = 5_000_000
 #: Input that is allowed this long before a periodic commit is fetched by then.
 _LEAD_US = 300_000
+#: A service that retries without a pause leaves no wait to skip, so a long refusal ends after this many calls.
+_MOST_REFUSALS = 10_000
 #: The shortest time between two dumps.
 _LOOK_US = 3_000_000
 #: A script's amounts are for this rate. A slower feed gets up to so many times more, to reach each partition.
@@ -251,7 +253,7 @@ class ScriptedServices(RunningServices):
                 self._progress.retire(self._own[-1])
                 self._disturb(step)
             case Action.INJECT | Action.BLOCK:
-                self._blockade = Blockade(self._own) if step.action is Action.BLOCK else None
+                self._blockade = self._new_blockade() if step.action is Action.BLOCK else None
                 self._disturb(step)
             case Action.HEAL:
                 self._server.end_faults()
@@ -330,9 +332,23 @@ class ScriptedServices(RunningServices):
         limit_us = self._deployment.timeout_us + sum(max(step.amount_us, step.period_us) for step in self._script.steps)
         return self._wait(is_over, limit_us, self._late("caught up"))
 
+    def _new_blockade(self) -> Blockade:
+        blockade = Blockade(self._own)
+        for event in self._server.execution.recorder.events[: self._events]:
+            if isinstance(event, AppCommit):  # a later commit of the same offset is no progress
+                blockade.feed(event)
+        return blockade
+
     def _lift_blockade(self) -> None:
         exits = (end for _, supervisor in self._started for end in supervisor.exits)
-        if self._blockade is not None and self._blockade.has_given_up(exits):
+        if (blockade := self._blockade) is None:
+            return
+        takes_requests = any(
+            (endpoint.service or "") == self._script.service for endpoint in self._deployment.endpoints
+        )
+        has_answered = takes_requests and not self._has_fetched and self._sender is not None and self._sender.is_idle
+        is_enough = blockade.is_long(self._now_us) and (has_answered or len(blockade.refused) > _MOST_REFUSALS)
+        if is_enough or blockade.has_given_up(exits):
             self._blockade = None
             self._server.end_faults()
 

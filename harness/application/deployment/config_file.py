@@ -7,8 +7,9 @@ outside Kafka that they call.
 
 import os
 import re
+import tomllib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -25,7 +26,7 @@ from fencepost.harness.application.deployment.feed_tables import read_feeds
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.file_values import Convert, inside, read_keys
 from fencepost.harness.application.deployment.placeholders import Placeholder, doubtful_placeholders
-from fencepost.harness.application.deployment.questions import WATCHED_KEYS, take_questions
+from fencepost.harness.application.deployment.questions import WATCHED_KEYS, take_questions, without_questions
 from fencepost.harness.application.deployment.topic_schemas import TopicSchema, read_schemas
 from fencepost.harness.application.deployment.variables import VARIABLE_KEYS, environment_of
 from fencepost.harness.application.effects.places import read_demands, read_numbers
@@ -34,6 +35,8 @@ from fencepost.harness.application.processes.fixed_hosts import MOST_HOSTS
 from fencepost.histories.errors import InputError
 
 DEFAULT_FILE = Path("fencepost.toml")
+#: Begins the comment in which `--init` lists the topics that it has copied, and that the user has not declared.
+COMPOSE_TOPICS = "# Topics that only the Compose file names: "
 SERVICE_NAME = re.compile(r"[A-Za-z0-9][\w.-]{0,39}", re.ASCII)
 
 
@@ -160,6 +163,7 @@ class ConfigFile:
     schemas: tuple[TopicSchema, ...] = ()
     placeholders: tuple[Placeholder, ...] = ()
     setup_environment: Environment = field(default_factory=Environment)
+    compose_topics: tuple[str, ...] = ()
 
     @property
     def directory(self) -> str | None:
@@ -177,6 +181,23 @@ def read_config(path: Path, is_watched: bool = False) -> ConfigFile:
     is_watched: the caller is `--init`, which can fill in some of the values that are still open.
     """
     with inside(path):
+        take_questions(tables := values.read_toml(path), WATCHED_KEYS if is_watched else ())
+        comments = [line for line in values.read_text(path).splitlines() if line.startswith(COMPOSE_TOPICS)]
+    topics = tuple(name.strip() for line in comments for name in line.removeprefix(COMPOSE_TOPICS).split(","))
+    return replace(_config_of(path, tables), compose_topics=topics)
+
+
+def why_unloadable(path: Path, draft: str) -> str | None:
+    """Return why this text would be refused as the file at `path`, apart from its open questions; or None."""
+    try:
+        _config_of(path, without_questions(tomllib.loads(draft)))
+    except (InputError, tomllib.TOMLDecodeError) as error:
+        return str(error)
+    return None
+
+
+def _config_of(path: Path, tables: dict[str, Any]) -> ConfigFile:
+    with inside(path):
         known = {key: definition.convert for key, definition in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
         known |= {
             "service": values.table,
@@ -185,7 +206,6 @@ def read_config(path: Path, is_watched: bool = False) -> ConfigFile:
             "setup-variables": lambda table: environment_of(read_keys(table, VARIABLE_KEYS, KEYS), path.parent),
             "feed": lambda value: value,
         }
-        take_questions(tables := values.read_toml(path), WATCHED_KEYS if is_watched else ())
         settings = read_keys(tables, known)
         for negation, key in _NEGATIONS.items():
             if negation in settings:

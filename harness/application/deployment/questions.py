@@ -24,6 +24,14 @@ def take_questions(tables: dict[str, Any], may_stay: Collection[str] = ()) -> No
         raise InputError(printable(f"answer {count(len(questions), 'question')} first. {first}: {text:.200}{more}"))
 
 
+def without_questions(tables: dict[str, Any]) -> dict[str, Any]:
+    """Remove the open questions, with each service, feed or dependency that is incomplete without its answer."""
+    for path in _taken(tables, ()):
+        if path[2:] and path[-1] not in WATCHED_KEYS:
+            tables[path[0]].pop(path[1], None)
+    return tables
+
+
 def _taken(table: dict[str, Any], path: tuple[str, ...]) -> dict[tuple[str, ...], str]:
     questions: dict[tuple[str, ...], str] = {}
     for key, value in list(table.items()):

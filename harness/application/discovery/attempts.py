@@ -43,6 +43,7 @@ class _Attempts:
         self._candidates = [] if plan.deployment.feeds or hints.given.feed else candidates_in(hints.folder)
         self._requests: GivenInput | None = None
         self._has_watched = False
+        self._latest = Discovery()
         self._replaced_producers: list[str] = []
         self._recordings: dict[str, Recording] = {}
 
@@ -51,6 +52,17 @@ class _Attempts:
         return self._redirections.deployment
 
     def discover(self) -> Discovery:
+        try:
+            return self._discover()
+        except KeyboardInterrupt:
+            failures = ["--init was interrupted; if there is a file, complete it with --init --update"]
+            feeds = self._latest.feeds or self._feeds_for(self._latest)
+            return self._with_supplies(replace(self._latest, feeds=feeds, failures=failures, is_interrupted=True))
+
+    def _keep(self, discovery: Discovery) -> None:
+        self._latest = discovery
+
+    def _discover(self) -> Discovery:
         self._use_given_input()
         if self._hints.producer is not None and not self._redirections.obstacles:
             # It may be written in any language, so it cannot run in virtual time.
@@ -66,7 +78,14 @@ class _Attempts:
         # The service may reject only the new ids that the first attempt gave its input.
         if discovery.fruitless and self._take_back_new_ids() and not (again := self._find_effects()).fruitless:
             discovery = again
-        discovery = replace(
+        discovery = self._with_supplies(discovery)
+        errors = [line for lines in discovery.first_errors.values() for line in lines]
+        failures = [*discovery.failures, *self._requests_for_input(discovery)]
+        return replace(discovery, failures=failures, output=discovery.output or errors)
+
+    def _with_supplies(self, discovery: Discovery) -> Discovery:
+        """Return the discovery with all that the attempts have given to the application."""
+        return replace(
             discovery,
             hosts=self._redirections.hosts,
             refused_earlier=self._redirections.refused,
@@ -77,9 +96,10 @@ class _Attempts:
                 feed.topic: self._recordings[feed.topic] for feed in discovery.feeds if feed.topic in self._recordings
             },
         )
-        errors = [line for lines in discovery.first_errors.values() for line in lines]
-        failures = [*discovery.failures, *self._requests_for_input(discovery)]
-        return replace(discovery, failures=failures, output=discovery.output or errors)
+
+    def _feeds_for(self, discovery: Discovery) -> list[Feed]:
+        new = (replace(self._sample, topic=topic) for topic in discovery.fed if topic not in self._deployment.fed)
+        return [*self._deployment.feeds, *new]
 
     def _find_effects(self) -> Discovery:
         discovery = self._watch()
@@ -91,22 +111,22 @@ class _Attempts:
             for topic in discovery.partly_read
         ]
         unread = set[str]() if discovery.failures else self._recordings.keys() - discovery.read
-        discovery.feeds = [feed for feed in self._deployment.feeds if feed.topic not in unread]
-        discovery.feeds += [
-            replace(self._sample, topic=topic) for topic in discovery.fed if topic not in self._deployment.fed
-        ]
+        discovery.feeds = [feed for feed in self._feeds_for(discovery) if feed.topic not in unread]
         if unread and not discovery.feeds:
             discovery.failures.append(
                 f"no service read what the producer wrote to {', '.join(sorted(unread))}; give both the same topic"
             )
         if discovery.failures:
             return discovery
-        return find_effects(replace(self._plan, deployment=self._deployment), discovery, self._seed, self._progress)
+        return find_effects(
+            replace(self._plan, deployment=self._deployment), discovery, self._seed, self._progress, self._keep
+        )
 
     def _watch(self) -> Discovery:
         learn = self._redirections.learn if self._has_watched else self._redirections.learn_with_compose_names
         self._has_watched = True
-        return learn(partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates)))
+        self._keep(learn(partial(self._observe, self._plan, partial(Watcher, self._sample, self._candidates))))
+        return self._latest
 
     def _observe(
         self,

@@ -88,8 +88,16 @@ class Discovery:
     #: Why the file is not ready for a test, and the lines of the services' output that explain it.
     failures: list[str] = field(default_factory=list)
     output: list[str] = field(default_factory=list)
-    #: What only the user can state, although a test can run without it.
+    #: What only the user can state, and whether a test would prove nothing without one of the answers.
     questions: list[str] = field(default_factory=list)
+    needs_answer: bool = False
+    #: A signal has ended the watching early.
+    is_interrupted: bool = False
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the file can be used for a test as it is."""
+        return not (self.failures or self.needs_answer)
 
     @property
     def without_input(self) -> list[str]:

@@ -3,6 +3,7 @@
 Before that, `unique_ids` chooses the ids of the input. A last run shows whether the keys of the new feeds can repeat.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from fencepost.checkers.kafka.application.effects import effects_line
@@ -30,8 +31,17 @@ _RECORDS = 40
 _PATIENCE_US = 35_000_000
 
 
-def find_effects(plan: ApplicationPlan, discovery: Discovery, seed: int, progress: ProgressListener) -> Discovery:
-    """Return the discovery with its final feeds, and the places that their input reaches. Raises InputError."""
+def find_effects(
+    plan: ApplicationPlan,
+    discovery: Discovery,
+    seed: int,
+    progress: ProgressListener,
+    keep: Callable[[Discovery], None],
+) -> Discovery:
+    """Return the discovery with its final feeds, and the places that their input reaches. Raises InputError.
+
+    keep: gets what is known before a further run, which may be interrupted.
+    """
     if not discovery.feeds or discovery.has_ended:
         return discovery
     declared = plan.deployment.expected
@@ -58,12 +68,14 @@ def find_effects(plan: ApplicationPlan, discovery: Discovery, seed: int, progres
         return replace(discovery, failures=[failure], fruitless=discovery.fed)
     if may_change_input and short_run.changed_places:
         short_run = with_arriving_tokens(short_run, run, _PATIENCE_US, progress)
+    keep(replace(discovery, feeds=list(short_run.plan.deployment.feeds)))
     effects = expected_effects(short_run.plan, run, short_run.result, progress)
     discovery = _with_effects(discovery, short_run.plan.deployment, effects, has_own_check)
     if effects.effects and (observed := short_run.result.record.observed) is not None:
         refused_requests = observed.compared(effects).partial_requests(str)
         discovery.places_of_attempts = {place for request in refused_requests for place in request.reached}
     if may_change_input and not discovery.failures:
+        keep(with_questions(discovery, plan.deployment))
         discovery.feeds = _with_repeating_keys(short_run, run._replace(effects=effects), plan.deployment.fed, progress)
     return discovery if has_own_check else with_questions(discovery, plan.deployment)
 

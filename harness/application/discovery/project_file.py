@@ -21,6 +21,7 @@ from fencepost.harness.application.discovery.toml_lines import (
     ALLOW_HINT,
     RESTARTS,
     comment,
+    compose_topics_comment,
     feed_table,
     heading,
     setting,
@@ -102,6 +103,7 @@ class Draft:
         if not self._feed_lines:
             top["effects"] = f"{MARK}What is the input, and where must it end? {_WATCH}"
         yield from ("", *(setting(*pair) for pair in {**top, **typed}.items()))
+        yield from compose_topics_comment(() if "topic" in typed else self.topics)
         if "allow" not in typed:
             yield from ALLOW_HINT
         yield from _setup_variables(self.jobs)

@@ -10,9 +10,9 @@ from fencepost.checkers.kafka.application.effects import effects_line, number_li
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.toml_lines import comment
-from fencepost.harness.application.effects.expected import Effect, ExpectedEffects, ServiceInput
-from fencepost.harness.application.effects.numbers import is_counted
-from fencepost.harness.application.effects.places import Demand, Kind, PerInput, kind_of
+from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
+from fencepost.harness.application.effects.numbers import is_counted, number_to_state
+from fencepost.harness.application.effects.places import Demand, Kind, kind_of
 from fencepost.harness.application.effects.traces import REQUESTS
 
 REPLICAS_QUESTION = "has no consumer group. Do you run several replicas of it? Then give it"
@@ -23,10 +23,12 @@ def with_questions(discovery: Discovery, deployment: Deployment) -> Discovery:
     effects, demands = discovery.effects or ExpectedEffects(), deployment.expected.effects
     failures = [effect.copies for effect in effects.effects if effect.copies and demands.counts(effect.place)]
     questions: list[str] = []
+    needs_answer = False
     for consumer in effects.consumers:
         places = _work_of(consumer, discovery)
         shared = [place for place in places if place in effects.rejecting and not _is_stated(place, deployment)]
-        (failures if shared == places else questions).extend(
+        needs_answer |= bool(shared) and shared == places
+        questions.extend(
             f"an empty or unparsable record reaches {place} too; if that is an output, confirm it with "
             f"{effects_line(place, Demand.REQUIRED)}; if it holds rejected input, give a real sample"
             for place in shared
@@ -39,7 +41,12 @@ def with_questions(discovery: Discovery, deployment: Deployment) -> Discovery:
         for service in deployment.services
         if service.name in discovery.without_group and service.instances == 1
     ]
-    return replace(discovery, failures=[*discovery.failures, *dict.fromkeys(failures)], questions=questions)
+    return replace(
+        discovery,
+        failures=[*discovery.failures, *dict.fromkeys(failures)],
+        questions=list(dict.fromkeys(questions)),
+        needs_answer=needs_answer,
+    )
 
 
 def effect_lines(discovery: Discovery, deployment: Deployment) -> Iterator[str]:
@@ -75,19 +82,9 @@ def _lines_of(place: str, has_others: bool, discovery: Discovery, deployment: De
     is_open = demands.of(place) in (None, Demand.REQUIRED) and demands.per_input(place) is None
     if is_state or not is_open or not is_counted(place, demands) or any(effect.keeps_last for effect in own):
         return
-    line = number_line(place, str(_number_of(own)))
-    if is_doubtful or any(effect.copies for effect in own) or not _has_seen_all_samples(discovery):
-        yield comment(line)
-        return
-    yield line
-    for field in sorted({f"{place}#{field}" for effect in own for field in effect.varying}):
-        if demands.of(field) is None:
-            yield effects_line(field, Demand.IGNORED) + "  # it differs from run to run"
-
-
-def _number_of(effects: list[Effect]) -> PerInput:
-    least = min(effect.least if effect.is_for_all and not effect.alternatives else 0 for effect in effects)
-    return PerInput(least, max(effect.most for effect in effects))
+    line = number_line(place, str(number_to_state(own)))
+    is_sure = _has_seen_all_samples(discovery) and not (is_doubtful or any(effect.copies for effect in own))
+    yield line if is_sure else comment(line)
 
 
 def _has_seen_all_samples(discovery: Discovery) -> bool:

@@ -2,8 +2,9 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
+from fencepost.harness.application.deployment.config_file import COMPOSE_TOPICS
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.histories.text.escaping import printable
 
@@ -14,6 +15,11 @@ ALLOW_HINT = ("# Without transactions, a crash can repeat work. To accept that:"
 
 def comment(text: str) -> str:
     return f"# {printable(text)}"
+
+
+def compose_topics_comment(topics: Collection[str]) -> list[str]:
+    """Return the line that tells these topics from those that the user has declared; none without topics."""
+    return [COMPOSE_TOPICS + printable(", ".join(topics))] if topics else []
 
 
 def heading(*names: str) -> list[str]:

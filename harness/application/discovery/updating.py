@@ -11,6 +11,7 @@ from typing import Any
 import tomlkit
 from tomlkit.exceptions import TOMLKitError
 
+from fencepost.harness.application.deployment.config_file import why_unloadable
 from fencepost.harness.application.deployment.file_values import inside, read_text
 from fencepost.harness.application.deployment.questions import MARK, WATCHED_KEYS
 from fencepost.histories.errors import InputError
@@ -60,7 +61,8 @@ def update(
             top_lines += [line for line in lines if line.startswith("never =")]
         _merge(document, {key: value for key, value in new.items() if key not in dotted})
         text = _with_top_lines(document.as_string(), top_lines)
-        tomllib.loads(text)
+        if refusal := why_unloadable(path, text):
+            raise ValueError(refusal)
         _replace(path.resolve(), text)
     except (OSError, TOMLKitError, ValueError) as error:
         why = getattr(error, "strerror", None) or error

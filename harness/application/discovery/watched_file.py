@@ -15,6 +15,7 @@ from fencepost.harness.application.discovery.toml_lines import (
     ALLOW_HINT,
     RESTARTS,
     comment,
+    compose_topics_comment,
     feed_table,
     heading,
     setting,
@@ -39,16 +40,21 @@ class WatchedFile:
     url: str | None
     recorded_files: Mapping[str, str]
 
-    def whole(self, settings: Mapping[str, object], service_keys: Mapping[str, object]) -> Iterator[str]:
+    def whole(
+        self, settings: Mapping[str, object], service_keys: Mapping[str, object], compose_topics: Sequence[str]
+    ) -> Iterator[str]:
         """Yield a new file for one command.
 
         settings: the options that the user has typed, by their keys.
         service_keys: the command and its variables.
+        compose_topics: the topics among the settings that come from the Compose file.
         """
         yield f"{SIGNATURE}, from a run without faults. Check it, and then run"
         yield "# `fencepost exec --quick`. Each option of `fencepost exec` can be a key up here."
         yield ""
         yield setting("topic", [*_texts(settings.get("topic")), *self._new_topics()])
+        used = self.discovery.read | self.discovery.written
+        yield from compose_topics_comment([topic for topic in compose_topics if topic not in used])
         yield from (
             setting(key, value)
             for key, value in settings.items()

@@ -5,7 +5,7 @@ reach the history, so they are compared here.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 
 from fencepost.checkers.kafka.application.effects import (
@@ -17,10 +17,12 @@ from fencepost.checkers.kafka.application.effects import (
     effects_line,
 )
 from fencepost.harness.application.effects.accounts import ConsumerAccounts, RunView
-from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, values_in
-from fencepost.harness.application.effects.numbers import is_counted
-from fencepost.harness.application.effects.places import Demand, Kind, is_for_failures, kind_of, name_of
+from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, column_of, values_in
+from fencepost.harness.application.effects.items import Item
+from fencepost.harness.application.effects.numbers import allowed_items, is_counted
+from fencepost.harness.application.effects.places import Demand, Kind, PerInput, is_for_failures, kind_of, name_of
 from fencepost.harness.application.effects.traces import Traces
+from fencepost.harness.application.effects.values import usual_values
 from fencepost.histories.text.plurals import count
 
 
@@ -92,6 +94,57 @@ class Comparison(RunView):
             if not self.has_odd_input and not state.holds_in(self.traces):
                 yield self._other_state(state)
 
+    def left_out(self) -> Iterator[str]:
+        """Yield a phrase for each field and number that is not compared with the runs without faults."""
+        yield from self.expected.left_out
+        for effect in filter(self.counts, self.expected.effects):
+            place = effect.place
+            if effect.keeps_last:
+                if all(state.place != place for state in self.expected.states):
+                    yield f"the values in {place}, which later input overwrites"
+                continue
+            if fields := [field for field in effect.varying if self._is_compared(f"{place}#{field}")]:
+                yield f"the values of {', '.join(fields):.200} in {place}, which differ between runs without faults"
+            has_range = effect.least != effect.most and is_counted(place, self.demands)
+            if has_range and not effect.counts:
+                yield f"each input's number of items in {place}, which differs between runs without faults"
+            if self._displaced[effect.consumer] and (
+                has_range or any(EACH not in usual for usual in effect.values.values())
+            ):
+                yield f"the exact effects in {place} of inputs that follow a missing or unusual one"
+
+    @cached_property
+    def _displaced(self) -> dict[ServiceInput, set[int]]:
+        """By consumer, the inputs that may rightly have other effects, because the input before them was different.
+
+        The second run without faults keeps only the order within each key. So what is compared, such as a running
+        number, can depend only on earlier inputs with the same key.
+        """
+        displaced: dict[ServiceInput, set[int]] = {}
+        for consumer in self.expected.consumers:
+            given = self.traces.given(consumer.source)
+            absent = self._set_aside | set(self.expected.inputs.get(consumer.source, ())).difference(given)
+            keys_with_gaps = set()
+            displaced[consumer] = set()
+            for fed in self.traces.inputs:
+                if self.has_odd_input or fed.item.key in keys_with_gaps:
+                    displaced[consumer].add(fed.number)
+                elif fed.number in absent and fed.item.key:
+                    keys_with_gaps.add(fed.item.key)
+        return displaced
+
+    @cached_property
+    def _set_aside(self) -> set[int]:
+        return {number for consumer in self.expected.consumers for number in self._aside(consumer)}
+
+    def _allowed(self, effect: Effect) -> dict[int, PerInput]:
+        """Return how many items each input may have in a place."""
+        displaced = self._displaced[effect.consumer]
+        return {
+            number: allowed_items(effect, None if number in displaced else number, len(records))
+            for number, records in self.traces.given(effect.consumer.source).items()
+        }
+
     @cached_property
     def _accounts(self) -> dict[ServiceInput, ConsumerAccounts]:
         return {consumer: ConsumerAccounts(self, consumer) for consumer in self.expected.consumers}
@@ -101,6 +154,7 @@ class Comparison(RunView):
 
     def _pipeline(self, effect: Effect, hashed: Callable[[int], str]) -> FoundPipeline:
         due = effect.due(self.traces).union(self.stale.get(effect.place, ()))
+        given = self.traces.given(effect.consumer.source)
         most_items = None if all(is_counted(place, self.demands) for place in effect.places) else 1
         routes = (effect, *effect.alternatives) if effect.alternatives else ()
         return FoundPipeline(
@@ -113,12 +167,17 @@ class Comparison(RunView):
                 for number, items in sorted(effect.reached(self.traces).items())
             },
             most=effect.most,
-            optional=list(map(hashed, sorted(self.traces.given(effect.consumer.source).keys() - due))),
+            optional=list(map(hashed, sorted(given.keys() - due))),
             spoilt=list(map(hashed, sorted(self.spoilt))),
             aside={hashed(number): place for number, place in self._aside(effect.consumer).items()},
             routes={hashed(number): route.place for route in routes for number in route.reached(self.traces)},
             keeps_last=effect.keeps_last,
             copies=effect.copies,
+            most_by_input={
+                hashed(number): allowed.most
+                for number, allowed in sorted(self._allowed(effect).items())
+                if allowed.most != effect.most * len(given[number])
+            },
         )
 
     def _has_same_input(self, consumer: ServiceInput) -> bool:
@@ -159,9 +218,10 @@ class Comparison(RunView):
         return Severity.QUESTION if has_right_state or any(map(self._is_right, others)) else Severity.VIOLATION
 
     def _is_right(self, effect: Effect) -> bool:
-        given = self.traces.given(effect.consumer.source)
         reached = effect.reached(self.traces)
-        has_extra = any(len(reached.get(number, ())) > effect.most * len(records) for number, records in given.items())
+        has_extra = any(
+            len(reached.get(number, ())) > allowed.most for number, allowed in self._allowed(effect).items()
+        )
         return self.demands.is_work(effect.place) and is_counted(effect.place, self.demands) and not has_extra
 
     # --- failed requests ----------------------------------------------------------------------------------------------
@@ -221,35 +281,44 @@ class Comparison(RunView):
     # --- values -------------------------------------------------------------------------------------------------------
 
     def _other_items(self, effect: Effect) -> Iterator[Difference]:
-        aside = {number for consumer in self.expected.consumers for number in self._aside(consumer)}
-        due = effect.due(self.traces) - self.spoilt - aside
-        reached = {number: items for number, items in effect.reached(self.traces).items() if number in due}
-        if short := sum(len(items) < effect.least for items in reached.values()):
+        allowed, exempt = self._allowed(effect), self.spoilt | self._set_aside
+        due, found = effect.due(self.traces), effect.reached(self.traces)
+        reached = {number: items for number, items in found.items() if number in due and number not in exempt}
+        # A longer run without faults may show inputs that pass a filter, although the learnt condition excludes them.
+        for number in allowed.keys() - due - exempt - self._displaced[effect.consumer]:
+            if effect.counts.get(str(number), [0])[0]:
+                reached[number] = found.get(number, [])
+        if short := [len(items) for number, items in reached.items() if len(items) < allowed[number].least]:
             stated = self.demands.per_input(effect.place)
-            usual_words = "stated" if stated and stated.least else "without faults"
-            what = f"{effect.place} has fewer items than {usual_words} for {count(short, 'input')}"
+            usual_words = "stated" if stated and max(short) < stated.least else "without faults"
+            what = f"{effect.place} has fewer items than {usual_words} for {count(len(short), 'input')}"
             yield self._difference(effect.place, what, Demand.OPTIONAL)
             return
-        # A value that varies, such as a running number, depends on the inputs before it.
-        source = effect.consumer.source
-        given = self.traces.given(source)
-        last = max(given, default=0)
-        has_gaps = bool(aside) or any(number < last and number not in given for number in self.expected.inputs[source])
-        values = {
-            number: values_in(items)
-            for number, items in reached.items()
-            if all(item.fields for item in items) or not self._is_batched(effect)
-        }
-        for field, usual in effect.values.items():
-            name = f"{effect.place}#{field}"
-            if self.demands.of(name) in (Demand.IGNORED, Demand.OPTIONAL) or (
-                EACH not in usual and (has_gaps or self.has_odd_input)
-            ):
-                continue
-            wanted = {number: usual.get(EACH) or usual.get(str(number), ()) for number in values}
-            if other := sum(not own.get(field, set()).issuperset(wanted[number]) for number, own in values.items()):
-                what = f"{name} has another value than without faults for {count(other, 'input')}"
+        for field, inputs in sorted(Counter(self._changed_fields(effect, reached)).items()):
+            if self._is_compared(name := f"{effect.place}#{field}"):
+                what = f"{name} has another value than without faults for {count(inputs, 'input')}"
                 yield self._difference(name, what, Demand.IGNORED)
+
+    def _changed_fields(self, effect: Effect, reached: Mapping[int, Sequence[Item]]) -> Iterator[str]:
+        """Yield a field once for each input that has other values in it than without faults."""
+        columns = set(map(column_of, (*effect.values, *effect.varying)))
+        for number, items in reached.items():
+            if not all(item.fields for item in items) and self._is_batched(effect):
+                continue
+            values, is_displaced = values_in(items), number in self._displaced[effect.consumer]
+            # A duplicate has its own finding, and may add values.
+            is_exact = not is_displaced and len(items) == effect.counts.get(str(number), [0])[0]
+            for field, by_input in effect.values.items():
+                usual, own = usual_values(effect, field, number), values.get(field, set())
+                if usual is None or (is_displaced and EACH not in by_input):
+                    continue
+                if not own >= usual or (is_exact and (usual or not self._is_batched(effect)) and own != usual):
+                    yield field
+            if is_exact and effect.values:
+                yield from (field for field in values.keys() - effect.values.keys() if column_of(field) not in columns)
+
+    def _is_compared(self, field_name: str) -> bool:
+        return self.demands.of(field_name) not in (Demand.IGNORED, Demand.OPTIONAL)
 
     def _further_inputs(self, effect: Effect) -> Iterator[Difference]:
         """Yield a difference if a place has inputs that it does not get without faults.
@@ -264,6 +333,7 @@ class Comparison(RunView):
             or not (self.demands.is_work(effect.place) and usual <= self.traces.given(effect.consumer.source).keys())
         ):
             return
+        usual.update(int(number) for number, (items, _) in effect.counts.items() if not items)
         further = usual.intersection(effect.reached(self.traces))
         for other in self.expected.effects:
             due = other.due(self.traces)

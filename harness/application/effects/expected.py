@@ -50,7 +50,8 @@ class Effect(NamedTuple):
     keeps_last: only the last input of each key must be there.
     is_long_lived: the place's keys expire, but not within a day.
     copies: a question, if the runs without faults had more than `most` items, which may be duplicates.
-    varying: the fields that seem steady in one run, and differ in another, such as a process id.
+    varying: the fields that differ between runs without faults, such as a process id.
+    counts: input -> [its items, its records in the source] without faults. It is empty if those runs disagree.
     """
 
     consumer: ServiceInput
@@ -69,6 +70,7 @@ class Effect(NamedTuple):
     is_long_lived: bool = False
     copies: str = ""
     varying: Sequence[str] = ()
+    counts: Mapping[str, Sequence[int]] = {}
 
     @property
     def places(self) -> list[str]:
@@ -147,6 +149,8 @@ class ExpectedEffects(NamedTuple):
     changing: the places to which anything is written.
     rejecting: the places in which a malformed record ends up.
     rejected: the consumers whose ordinary input ends up only in such places, so that they may be rejecting all of it.
+    left_out: a phrase for each field or number that is not compared.
+    covered_us: the amount of input whose effects are known, as a time at the feeds' rate; 0 if that is not known.
     """
 
     consumers: Sequence[ServiceInput] = ()
@@ -163,6 +167,8 @@ class ExpectedEffects(NamedTuple):
     changing: Sequence[str] = ()
     rejecting: Sequence[str] = ()
     rejected: Sequence[ServiceInput] = ()
+    left_out: Sequence[str] = ()
+    covered_us: int = 0
 
     def effects_of(self, consumer: ServiceInput) -> list[Effect]:
         return [effect for effect in self.effects if effect.consumer == consumer]

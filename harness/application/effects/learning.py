@@ -4,7 +4,7 @@ Two equal runs would agree by accident, as on row numbers or on who gets a limit
 input in reverse and at once. Its consumers are also released one by one, and what changes during a consumer's *stage*
 is its effect. Otherwise the row that an API stores would hide that the consumer behind it stores nothing.
 
-What the user has stated is not learnt. If that covers all that the first control has written, there is no second.
+What the user has stated is checked against these runs, and never replaces them.
 """
 
 import re
@@ -93,38 +93,6 @@ def learn(first: Control, second: Control, demands: Demands) -> ExpectedEffects:
     return _Learner(first, second, demands).expected()
 
 
-def as_stated(first: Control, demands: Demands) -> ExpectedEffects | None:
-    """Return what each further run must show, or None if the user's statements leave something to learn."""
-    traces = first.traces
-    start = Traces(traces.inputs, traces.before, traces.before)
-    stages = [
-        Stage(consumer, start, traces)
-        for consumer in first.consumers
-        if demands.of(consumer.setting) is not Demand.IGNORED
-    ]
-    compares_values = demands.same_values or any(
-        "#" in name and demand is Demand.REQUIRED for name, demand in demands.given
-    )
-    # The file does not say which of several consumers writes a place.
-    if stages and (first.consumers[1:] or compares_values or not _is_stated(stages[0], demands)):
-        return None
-    return learn(first, first._replace(stages=stages), demands)
-
-
-def _is_stated(stage: Stage, demands: Demands) -> bool:
-    """Whether each place that counts, and that a consumer has changed, has a stated number for every input."""
-    counted = [
-        place
-        for place in {*stage.before.dump, *stage.after.dump}
-        if (demands.of(place) is Demand.REQUIRED if stage.consumer.is_declared else demands.counts(place))
-        and _has_changed(stage, place)
-        and (kind_of(place) is not Kind.TOPIC or stage.after.is_written(place))
-    ]
-    return bool(counted) and all(
-        (number := demands.per_input(place)) and number.least and stage.after.at(place) for place in counted
-    )
-
-
 class _Learner:
     def __init__(self, first: Control, second: Control, demands: Demands) -> None:
         self._first = first
@@ -140,6 +108,7 @@ class _Learner:
         self._doubts: list[Doubt] = []
         self._questions: list[str] = []
         self._notes: list[str] = []
+        self._left_out: list[str] = []
 
     def expected(self) -> ExpectedEffects:
         traced = {place for traces in self._both for place in traces.places}
@@ -176,6 +145,8 @@ class _Learner:
             input_us=self._first.input_us if needs_same_input else None,
             questions=list(dict.fromkeys(self._questions)),
             notes=list(dict.fromkeys(self._notes)),
+            left_out=self._left_out,
+            covered_us=self._first.input_us,
         )
 
     # --- places with tokens -------------------------------------------------------------------------------------------
@@ -233,7 +204,7 @@ class _Learner:
         """
         traces, place = self._first.traces, effect.place
         detailed = self._with_details(effect)
-        self._effects.append(detailed._replace(keeps_last=True, values={}))
+        self._effects.append(detailed._replace(keeps_last=True, values={}, counts={}))
         self._notes.append(
             f"{place} keeps the last input of each key, so the loss of an earlier one does not show there"
         )
@@ -336,7 +307,7 @@ class _Learner:
 
     def _with_details(self, effect: Effect) -> Effect:
         effect = with_number(effect, self._both, self._demands)
-        effect = effect if effect.alternatives else with_values(effect, *self._both)
+        effect = with_values(effect, *self._both)
         has_copies = any(
             traces.given(effect.consumer.source).get(number, ())[1:]
             for traces in self._both
@@ -374,7 +345,7 @@ class _Learner:
             State(stage.consumer, place, fields, digest, len(first) if len(first) == len(second) else 0)
         )
         if left := sorted(columns.difference(fields)):
-            self._notes.append(f"{place} is compared without {', '.join(left):.200}")
+            self._left_out.append(f"the values of {', '.join(left):.200} in {place}")
 
     # --- questions ----------------------------------------------------------------------------------------------------
 

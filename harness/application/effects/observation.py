@@ -100,4 +100,5 @@ class Observation:
             states=[(state.consumer.source, state.place) for state in states],
             sources=[consumer.source for consumer in expected.consumers if consumer not in expected.unchecked],
             unchecked=list(map(str, expected.unchecked)),
+            left_out=list(dict.fromkeys(comparison.left_out())),
         )

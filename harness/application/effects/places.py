@@ -11,7 +11,7 @@ from fencepost.histories.errors import InputError
 
 UUID = r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
 #: The usual names of topics that a framework creates for itself.
-INTERNAL_TOPIC = re.compile(r"^__|changelog|repartition")
+INTERNAL_TOPIC = re.compile(r"^__|changelog|repartition|(?i:-subscription-(?:registration|response)(?:-\d+)?-topic$)")
 _FOR_FAILURES = re.compile(
     r"(?i)(?<![a-z])(?:dlq|dlt|dead(?:letters?)?|retry|retries|errors?|failed|failures|invalid)(?![a-z])"
 )

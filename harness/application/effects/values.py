@@ -1,5 +1,7 @@
 """Finds the fields of an output whose values each further run must repeat."""
 
+from collections.abc import Collection
+
 from fencepost.harness.application.effects.expected import EACH, Effect, values_in
 from fencepost.harness.application.effects.traces import Traces
 
@@ -8,19 +10,35 @@ _Values = dict[int, dict[str, set[str]]]
 
 
 def with_values(effect: Effect, first: Traces, second: Traces) -> Effect:
-    """Return an effect with the values on which two runs without faults agree.
+    """Return an effect with the values on which two runs without faults agree, and the names of the other fields."""
+    own, other = _values(effect, first), _values(effect, second)
+    agreed = _agreed(own, other)
+    return effect._replace(values=agreed, varying=sorted((_fields(own) | _fields(other)) - agreed.keys()))
 
-    If both are the same run, only the fields count that are equal for all inputs, or are copied from the input.
-    """
-    own, given = _values(effect, first), first.given(effect.consumer.source)
-    of_input = {number: set[str]().union(*values_in(given[number]).values()) for number in own}
-    steady = {
-        field: usual
-        for field, usual in _agreed(own, own).items()
-        if EACH in usual or all(own[number].get(field, set()) <= of_input[number] for number in own)
+
+def with_later_values(effect: Effect, longer: Traces, known: Collection[int]) -> Effect:
+    """Return an effect with the values of a longer run without faults, in the fields that agree for `known` inputs."""
+    own = _values(effect, longer)
+    common = own.keys() & known
+    agreed = {
+        field: by_input
+        for field, by_input in _agreed(own, own).items()
+        if field in effect.values
+        and all(usual_values(effect, field, number) in (None, own[number].get(field, set())) for number in common)
     }
-    agreed = steady if second is first else _agreed(own, _values(effect, second))
-    return effect._replace(values=agreed, varying=sorted(steady.keys() - agreed.keys()))
+    varying = _fields(own).union(effect.varying, effect.values) - agreed.keys()
+    return effect._replace(values=agreed, varying=sorted(varying))
+
+
+def usual_values(effect: Effect, field: str, number: int) -> set[str] | None:
+    """Return the hashed values that an input has in a field without faults, or None if they are not known."""
+    by_input = effect.values[field]
+    usual = by_input.get(EACH, by_input.get(str(number)))
+    return None if usual is None else set(usual)
+
+
+def _fields(values: _Values) -> set[str]:
+    return {field for by_field in values.values() for field in by_field}
 
 
 def _values(effect: Effect, traces: Traces) -> _Values:

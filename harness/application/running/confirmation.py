@@ -11,8 +11,10 @@ import zlib
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.kafka.application.blockade import SHORT_REFUSAL_US
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import ClockRecord
+from fencepost.harness.application.deployment.script import Action
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
 from fencepost.harness.results.runs.application_facts import Confirmation, Durations
@@ -21,6 +23,8 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.vocabulary import DependencyStep, EndedEarly
+from fencepost.nemesis.core.faults import Fault
 
 #: A longer repeat is announced also among many runs, whose progress would seem to hang.
 _SILENT_US = 120_000_000
@@ -70,7 +74,8 @@ def _repeat(
     if skipped.is_interrupted:
         return _undecided(plan, run, f"{failed}, and the run was interrupted before its repeat in real time", watch)
     assert skipped.record.clock.durations is not None
-    if (time_us := skipped.record.clock.durations.clock_us) > _SILENT_US or not run.is_quiet:
+    run, saved_us = _without_idle_refusal(run, skipped)
+    if (time_us := skipped.record.clock.durations.clock_us - saved_us) > _SILENT_US or not run.is_quiet:
         with watch.paused():
             say(f"fencepost: {failed}; repeating the run in real time, for about {rough_duration(time_us)}", err=True)
     real = plan.run(run, watch)
@@ -87,6 +92,20 @@ def _repeat(
         return real, Confirmation.FAILED
     why = f"{failed}, and the repeat in real time has decided nothing"
     return real.with_gap(Gap(GapKind.NOT_CHECKED, why)), Confirmation.UNDECIDED
+
+
+def _without_idle_refusal(run: RunCase, skipped: ApplicationResult) -> tuple[RunCase, int]:
+    """End a long refusal soon after the last call that it has met. Also return the time that this saves."""
+    refused_us = [event.time_us for event in skipped.events if isinstance(event, DependencyStep) and event.cut]
+    if run.script is None or not refused_us or any(isinstance(event, EndedEarly) for event in skipped.events):
+        return run, 0
+    needed_us = refused_us[-1] - refused_us[0] + SHORT_REFUSAL_US
+    steps, saved_us = list(run.script.steps), 0
+    for position, step in enumerate(steps):
+        if step.action is Action.BLOCK and isinstance(fault := step.faults[0], Fault) and fault.duration_us > needed_us:
+            saved_us += fault.duration_us - needed_us
+            steps[position] = step._replace(faults=[replace(fault, duration_us=needed_us), *step.faults[1:]])
+    return run._replace(script=run.script._replace(steps=steps)), saved_us
 
 
 def _begins_afresh(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> bool:

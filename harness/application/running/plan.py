@@ -168,6 +168,7 @@ class ApplicationPlan:
     cut_off_s: the monotonic time at which its runs are ended, however far they are.
     on_unconfirmed: gets a failure before that is repeated in real time.
     never: the kinds of unusual input that the user has ruled out, each with its topic.
+    compose_topics: the topics that only a Compose file names. They may belong to other services.
     """
 
     deployment: Deployment
@@ -184,6 +185,7 @@ class ApplicationPlan:
     cut_off_s: float = math.inf
     on_unconfirmed: Callable[[ApplicationResult], None] | None = None
     never: frozenset[tuple[str, str]] = frozenset()
+    compose_topics: tuple[str, ...] = ()
 
     @property
     def needs_baseline(self) -> bool:

@@ -8,6 +8,7 @@ cluster's `diagnostics`, and the verdict then reports it.
 
 from collections.abc import Sequence
 from contextlib import closing
+from functools import partial
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.probed_services import ProbedServices
@@ -18,6 +19,7 @@ from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.control import with_control
+from fencepost.harness.application.running.later_input import with_later_input
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.histories.text import flags
@@ -26,7 +28,8 @@ from fencepost.histories.text.durations import duration
 
 def perform(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> ApplicationResult:
     """Run the application, and check it. That may take further runs to compare with. Raises InputError."""
-    return with_control(lambda next_run: _perform_once(plan, next_run, watch), run, watch)
+    once = partial(_perform_once, plan, watch=watch)
+    return with_control(lambda next_run: with_later_input(plan, once, next_run, once(next_run)), run, watch)
 
 
 def _perform_once(plan: ApplicationPlan, run: RunCase, watch: ProgressListener) -> ApplicationResult:

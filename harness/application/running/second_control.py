@@ -4,8 +4,6 @@ A second run, with the input reversed, shows which topics, tables and files each
 trace of single inputs, as a total has not, a third run with less input shows whether it depends on the input at all. A
 further short run with malformed records shows whether the usual input was merely rejected. If several instances
 leave several items for an input, a run with one instance shows whether those are duplicates.
-
-None of these runs is made for what the user has stated.
 """
 
 from collections.abc import Sequence
@@ -17,7 +15,7 @@ from fencepost.harness.application.deployment.run_records import LiveClusterReco
 from fencepost.harness.application.deployment.script import Action, Script, ScriptStep
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput
 from fencepost.harness.application.effects.items import text_of, tokens_in
-from fencepost.harness.application.effects.learning import Control, as_stated, learn
+from fencepost.harness.application.effects.learning import Control, learn
 from fencepost.harness.application.effects.numbers import may_depend_on_instances, with_one_instance
 from fencepost.harness.application.effects.rejections import Probed, unproven, with_rejections
 from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
@@ -43,8 +41,6 @@ def expected_effects(
     if not consumers:
         return ExpectedEffects()
     demands = plan.deployment.expected.effects
-    if (stated := as_stated(first, demands)) is not None:
-        return stated
     if consumers[1:] and result.report.application_facts.real_kafka:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
     run_record = _perform(plan, run, first, consumers, watch).record
@@ -119,7 +115,8 @@ def _with_probes(
         part for probe in probes for _, record in probe.records for part in (record.key, *dict(record.headers).values())
     ]
     tokens = frozenset(token for part in parts for token in tokens_in(text_of(part or b"")))
-    topics = [topic.name for topic in plan.deployment.cluster.topics if topic.name not in first.observed.read_topics]
+    no_outputs = first.observed.read_topics.union(plan.compose_topics)
+    topics = [topic.name for topic in plan.deployment.cluster.topics if topic.name not in no_outputs]
     probed = Probed(run_record.observed.control.stages, tokens, parsing, topics)
     return with_rejections(expected, consumers, control, probed, demands)
 
@@ -138,12 +135,17 @@ def _unfinished(run_record: LiveClusterRecord, which: str, otherwise: str = "dec
     return f"{which}, did not finish: {why}; correct that, or {otherwise}"
 
 
+def quick_input(plan: ApplicationPlan, input_us: int) -> Script:
+    """Return a script that writes this much input as fast as the services can take it."""
+    period_us = max(1, input_us // _REQUEST_SPEED) if plan.deployment.endpoints else 1
+    return Script([ScriptStep(Action.PROLONG, input_us, period_us=period_us)], plan.deployment.services[0].name)
+
+
 def _perform(
     plan: ApplicationPlan, run: RunCase, first: Control, staged: Sequence[ServiceInput], watch: ProgressListener
 ) -> ApplicationResult:
     """Repeat the input quickly and without faults. The verdict does not count, so no failure is confirmed."""
-    period_us = max(1, first.input_us // _REQUEST_SPEED) if plan.deployment.endpoints else 1
-    script = Script([ScriptStep(Action.PROLONG, first.input_us, period_us=period_us)], plan.deployment.services[0].name)
+    script = quick_input(plan, first.input_us)
     with run_directory() as directory:
         return plan.perform(
             plan, run._replace(script=script, staged=staged, is_quiet=True, directory=Path(directory)), watch

@@ -9,6 +9,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
+from fencepost.checkers.kafka.application.blockade import SHORT_REFUSAL_US
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import (
     REFUSED,
@@ -40,8 +41,9 @@ from fencepost.nemesis.kinds.dependencies import (
     rejection_of,
 )
 
-#: Common drivers and pools wait up to 30 s for a connection before they report an error.
-_LONGEST_REFUSAL_US = 35_000_000
+_LONGEST_REFUSAL_US = 900_000_000
+#: A clock that ran at the real rate for more of a run cannot skip the service's waits, as with Go.
+_MOST_REAL_SHARE = 0.9
 
 
 @in_manual(
@@ -50,8 +52,9 @@ _LONGEST_REFUSAL_US = 35_000_000
     "lost or late; and the signals. There is a row for each call of a record, up to 8, and for the last call "
     "before a write or commit. A service that does not use Kafka itself gets no signals. In `rejected-once`, "
     "HTTP answers with 503 and with 429, and PostgreSQL or MySQL with a deadlock at each of the next two writes. "
-    "In `refused`, that call and all later ones are refused until the service exits or commits later input, for at "
-    "most 35 s, which outlasts the retries of most drivers.",
+    "In `refused`, all calls are refused until the service exits, commits later input or has answered its requests: "
+    "for up to 15 minutes or 10,000 calls with a feed and skipped waits, and otherwise 35 s. A note says if it was "
+    "still retrying.",
 )
 def of_calls(swept: SweptService) -> Iterator[SweepCase]:
     """Yield the sweep's cases for each dependency that the service calls while it processes input."""
@@ -77,15 +80,18 @@ def of_calls(swept: SweptService) -> Iterator[SweepCase]:
                     yield from ends_during(swept, name, step_fault, occurrence)
 
 
-def refusal_of(dependency: str, column: str, what: str) -> StepFault:
+def refusal_of(swept: SweptService, dependency: str, column: str, what: str) -> StepFault:
     """Return the fault with which a dependency refuses a call and its retries, for a script that is `blocking`."""
-    fault = Fault(RefuseCalls.name, _LONGEST_REFUSAL_US, target="peer", dependency=dependency)
+    durations = swept.watched.record.clock.durations
+    skips_waits = durations is not None and durations.real_rate_us < _MOST_REAL_SHARE * durations.clock_us
+    duration_us = _LONGEST_REFUSAL_US if skips_waits and swept.deployment.feeds else SHORT_REFUSAL_US
+    fault = Fault(RefuseCalls.name, duration_us, target="peer", dependency=dependency)
     return StepFault(column, what, Area.CALL, fault, f"{CALLING}:{dependency}")
 
 
 def _refused(swept: SweptService, dependency: str, call_name: str, occurrence: int, is_required: bool) -> SweepCase:
     """Return the case that reaches the service's own error handling. A single refusal may only test its driver."""
-    refusal = refusal_of(dependency, REFUSED, f"call {call_name} to {dependency} and its retries are refused")
+    refusal = refusal_of(swept, dependency, REFUSED, f"call {call_name} to {dependency} and its retries are refused")
     faults = [refusal.aimed(swept.hosts(), occurrence)]
     return SweepCase(
         row=Row(swept.name, f"{dependency}:call-{call_name}", has_columns=True, is_call=True),

@@ -13,12 +13,20 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.running.exec_result import ExecResult, State
-from fencepost.harness.application.sweep.cases import Area, Row, SweepCase
+from fencepost.harness.application.sweep.cases import REFUSED, Area, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.steps import ServiceStep
 from fencepost.histories.text.plurals import count
 
-_SHOWN_NOTES = (NoteKind.HALTED, NoteKind.KEYLESS, NoteKind.OVERTAKEN, NoteKind.UNIQUE_KEYS, NoteKind.GROWING_QUEUE)
+_SHOWN_NOTES = (
+    NoteKind.STILL_RETRYING,
+    NoteKind.BEGAN_AT_END,
+    NoteKind.HALTED,
+    NoteKind.KEYLESS,
+    NoteKind.OVERTAKEN,
+    NoteKind.UNIQUE_KEYS,
+    NoteKind.GROWING_QUEUE,
+)
 
 
 class CommonCause(NamedTuple):
@@ -63,13 +71,15 @@ class Grid(ExecResult[Cell]):
         return ", ".join(f"{totals[state]} {state.words}" for state in State if totals[state])
 
     def notes(self) -> list[str]:
-        """Return what qualifies the cases that have passed: an exit, or output that has no order."""
+        """Return what qualifies the cases that have passed: an exit, endless retries, or output that has no order."""
         notes = [
-            f"{cell.case.name}: {note}" if note.kind is NoteKind.HALTED else note
+            f"{cell.case.name}: {note}" if note.kind in (NoteKind.HALTED, NoteKind.STILL_RETRYING) else note
             for cell in self.having(State.PASSED)
             if cell.outcome is not None
             for note in cell.outcome.notes
             if isinstance(note, Note) and note.kind in _SHOWN_NOTES
+            # The other refusals are meant to end during the retries.
+            if note.kind is not NoteKind.STILL_RETRYING or cell.case.column.startswith(REFUSED)
         ]
         return [note for note in dict.fromkeys(notes) if note not in self.doubts]
 

@@ -46,7 +46,8 @@ def at_last_input(swept: SweptService) -> Iterator[SweepCase]:
     kill = replace(KILL, target="peer")
     step_faults = [StepFault("killed", "it is killed after a commit", Area.RESTART, kill, f"{APPLICATION}committed")]
     step_faults += [
-        refusal_of(name, f"refused-{name}", f"the calls to {name} are refused") for name in swept.profile.dependencies
+        refusal_of(swept, name, f"refused-{name}", f"the calls to {name} are refused")
+        for name in swept.profile.dependencies
     ]
     for step_fault in step_faults:
         if swept.profile.times_of(step_fault.point, instances):

@@ -3,7 +3,7 @@
 import pytest
 from application_history import HOST, Run
 
-from fencepost.harness.application.cluster.blockade import Blockade
+from fencepost.checkers.kafka.application.blockade import Blockade
 from fencepost.harness.application.dependencies.rejections import Dialogue, dialogue_for
 from fencepost.histories.vocabulary import DependencyCall
 

@@ -189,7 +189,7 @@ class Account:
             return Entry(name, record, outcome)
         topic = sides.place_of(name)
         due = sides.most if self._is_each else (self._due or Counter())[name] or len(outputs)
-        if len(outputs) > copies * due and name not in sides.exempt:
+        if len(outputs) > sides.most_by_input.get(name, copies * due) and name not in sides.exempt:
             return Entry(name, record, Outcome.REPEATED, outputs, not self._follows_failure(record, outputs), topic)
         is_diverted = topic in sides.pipeline.dead_letters
         return Entry(name, record, Outcome.DIVERTED if is_diverted else Outcome.PROCESSED, outputs, topic=topic)
@@ -213,6 +213,8 @@ class Account:
         if record.offset < self.sides.reader.expired.get(str(record.send.sent.key), 0):
             return Outcome.DROPPED  # a fault has deleted it, so no consumer could be sure to get it
         position = self.position_at(record)
+        if position.is_before_start(record.offset):
+            return Outcome.DROPPED
         if not needs_output and (position.deliveries(record.offset) or position.was_passed_in_setup(record.offset)):
             return Outcome.DROPPED
         return Outcome.SKIPPED if position.has_passed(record.offset) else Outcome.PENDING

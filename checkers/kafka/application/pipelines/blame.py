@@ -23,6 +23,7 @@ from itertools import pairwise
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.groups import fetch_position
+from fencepost.checkers.kafka.application.pipelines.resumption import FROM_THE_START, past_commit
 from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
@@ -39,6 +40,8 @@ _RETRIED = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "UNKNOWN_TOPIC_OR_P
 
 def _if_not_one_to_one(reader: ApplicationReader) -> str:
     if reader.has_tokens_as_ids:
+        if reader.faults:  # the same input had its usual effects without them
+            return ""
         return 'If it is meant to filter or to fan out, state its effects-per-input, such as "0-1" or 2'
     is_one_to_one = reader.app_header.expect == "each"
     return f"If it is meant to filter or to fan out, use {flags.expect('baseline')}" if is_one_to_one else ""
@@ -189,7 +192,7 @@ def skipped(
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
     records = [skipped_record for _, skipped_record in inputs if skipped_record is not None]
-    return never_read(reader, record) or _after_delivery(reader, records, worked_to)
+    return past_commit(reader, record) or never_read(reader, record) or _after_delivery(reader, records, worked_to)
 
 
 def _fetch_by_successor(reader: ApplicationReader, send: Send, record: Stored) -> Read | None:
@@ -217,14 +220,14 @@ def never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[
     if _was_passed_by_reset(partition_of(reader, record), record.offset):
         if not reader.commit_attempts and not reader.app_header.committing:
             why = "it commits no offsets, and its next consumer began behind the record"
-            return Party.APPLICATION.blamed(why, "Keep its position, in a group or beside its output"), ()
-        why = "the group had no offset for that partition yet, so its next consumer began at the end"
-        return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest; a later --seed hits a group with offsets"), ()
+            return Party.APPLICATION.blamed(why), ()
+        why = "the group had no offset for that partition yet, and its next consumer began at the end"
+        return Party.SETTING.blamed(why, FROM_THE_START), ()
     if _deliveries(reader, record):
         return None
     has_begun_later = all(read.from_offset > record.offset for read in partition_of(reader, record).reads)
     if has_begun_later and not _passing_commits(reader, record, before=reader.app_header.first_event):
-        return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
+        return Party.SETTING.blamed("the consumer began behind it", FROM_THE_START), ()
     return Party.APPLICATION.blamed("its consumer went past it, but had never fetched it"), ()
 
 
@@ -271,7 +274,7 @@ def _after_delivery(
         return is_at_end or bool(crash_after_commit(reader, record) or _interruption(reader, record))
 
     first = records[0]
-    lasts = {record.send.sent.key: record for record in records}
+    lasts = {record.send.sent.key: record for record in records if _deliveries(reader, record)}
     commits = tuple(commit.event.index for commit in _passing_commits(reader, first)[:1])
     advice = "Commit an offset only after its output is stored; auto-commit does not wait for that"
     calls = _failed_calls(reader, first)
@@ -299,7 +302,11 @@ def _after_delivery(
             return Party.APPLICATION.blamed(
                 why, "Process each record that a poll returns, also in the first poll"
             ), commits
-        why = "it fetched the record and went on without an output, and no crash explains that"
+        why = "it fetched the record and went on without an output"
+        if crash or _interruption(reader, first):
+            why += ", and also skipped records that no crash or rebalance followed"
+        elif not reader.ends:
+            why += ", and no crash explains that"
         return Party.APPLICATION.blamed(why, _if_not_one_to_one(reader)), commits
     if crash is None and (interruption := _interruption(reader, first)):
         return Party.APPLICATION.blamed(f"it fetched the record before {interruption}, and no output followed"), commits

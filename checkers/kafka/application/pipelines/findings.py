@@ -157,8 +157,8 @@ def about_input(record: Stored) -> Details:
 def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
     first, inputs = entries[0], account.sides.inputs
     written = sorted(filter(None, first.outputs), key=lambda record: record.send.number)
-    is_each = account.sides.reader.app_header.expect == "each"
-    # With a baseline, the first two outputs may both be due.
+    is_each = account.sides.reader.app_header.expect == "each" and account.sides.most == 1
+    # With a baseline or a fan-out, the first two outputs may both be due.
     copies = [written[0], written[1 if is_each else -1]] if written[1:] else []
     explanation = blame.repeated(account.sides.reader, first.record, copies, first.topic.removeprefix(IDS))
     position = first.record and account.position_at(first.record)

@@ -37,7 +37,7 @@ class FoundSides(Sides):
 
     def _read(self) -> None:
         reader = self.reader
-        self.most = self.found.most
+        self.most, self.most_by_input = self.found.most, self.found.most_by_input
         self.missing, self.extra = Severity(self.found.missing), Severity(self.found.extra)
         self.keeps_last = self.found.keeps_last
         self.after_stop = set(self.found.after_stop)

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from fencepost.checkers.kafka.application import expiry
+from fencepost.checkers.kafka.application.group_fetches import start_at_end
 from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read
@@ -37,6 +38,8 @@ class Position:
             for group, commits in partition.commits.items()
             if group in groups and group not in progress.replaced
         ]
+        starts = (start_at_end(reader, partition, group, self._reads) for group in partition.commits if group in groups)
+        self._start = min(starts, default=0)
         joined = {
             name for name, group in reader.groups.items() if not instance_reads or set(group.instances) & set(instances)
         }
@@ -58,6 +61,10 @@ class Position:
         if log is None or offset >= log.expired_below or not self._reads or self.deliveries(offset):
             return False
         return expiry.deletion_of(self._partition, offset) is not None
+
+    def is_before_start(self, offset: int) -> bool:
+        """Whether the record is older than the feed and the service's groups, which began at the end of the log."""
+        return offset < self._start and not self.shares
 
     def was_passed_in_setup(self, offset: int) -> bool:
         """Whether the group had committed past this record before the application began."""

@@ -1,7 +1,7 @@
 """Groups the committed records on both sides of a pipeline by their ids."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fencepost.checkers.kafka.application.effects import Severity
 from fencepost.checkers.kafka.application.header import Pipeline
@@ -76,7 +76,7 @@ class Sides:
     after_stop: the ids whose outputs the harness found only after it had stopped the application.
     keeps_last: the output has only the last input of each key.
     alternatives: the outputs among which the service chooses at random.
-    most: how many outputs an input may have.
+    most, most_by_input: how many outputs an input record may have, and by id the totals that replace that.
     missing, extra: what too few outputs mean for the verdict, and what any other finding means.
     doubtful: the ids for which it is unclear which output belongs to which input, as when two inputs share an id.
     unmatched: the number of outputs that match no input. Each could belong to an input that appears to be skipped.
@@ -102,6 +102,7 @@ class Sides:
         self.optional: set[str] = set()
         self.after_stop: set[str] = set()
         self.most = 1
+        self.most_by_input: Mapping[str, int] = {}
         self.missing = self.extra = Severity.VIOLATION
         self.keeps_last = False
         self.alternatives: list[str] = []

@@ -355,7 +355,11 @@ def plan_of(options: ExecOptions, file: "ConfigFile | None") -> "tuple[Applicati
     # Before --init has found the topics, the empty name stands for all.
     named = (text.strip().partition(":")[2] for listed in options.never for text in listed.split(","))
     never = frozenset(read_never(options.never, named if options.init else deployment.fed))
-    return ApplicationPlan(deployment, real_time.perform, output, draw_from=options.faults, never=never), schedules
+    compose_topics = file.compose_topics if file and options.topics == tuple(file.settings.get("topic", ())) else ()
+    plan = ApplicationPlan(
+        deployment, real_time.perform, output, draw_from=options.faults, never=never, compose_topics=compose_topics
+    )
+    return plan, schedules
 
 
 def _require_programs(deployment: "Deployment") -> None:

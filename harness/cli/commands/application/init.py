@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.application.dependencies.prepared import preparing_once
-from fencepost.harness.application.deployment.config_file import DEFAULT_FILE, ConfigFile
+from fencepost.harness.application.deployment.config_file import DEFAULT_FILE, ConfigFile, why_unloadable
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.file_values import read_keys
 from fencepost.harness.application.deployment.variables import VARIABLE_KEYS, environment_of
@@ -26,6 +26,7 @@ from fencepost.harness.application.discovery.hints import Hints
 from fencepost.harness.application.discovery.project import Project, read_project
 from fencepost.harness.application.discovery.project_file import Draft
 from fencepost.harness.application.discovery.sample import OWN_PORT, read_input
+from fencepost.harness.application.discovery.toml_lines import comment
 from fencepost.harness.application.discovery.updating import own_text, update
 from fencepost.harness.application.discovery.watched_file import WatchedFile
 from fencepost.harness.application.processes import output_tail
@@ -76,16 +77,17 @@ def _draft_from_project(path: Path, options: ExecOptions) -> int:
     given_input = read_input(options.sample, options.url and masked(options.url))
     project = read_project(options.compose_file, options.service)
     draft = Draft(project, given_input, has_candidates=bool(candidates_in(Path())))
-    _create(path, list(draft.lines(typed_settings(options))))
-    return show_draft(path, project, draft, options)
+    failures = _create_config(path, list(draft.lines(typed_settings(options))))
+    return show_draft(path, project, draft, options, failures)
 
 
 def _describe_command(path: Path, options: ExecOptions, plan_of: PlanOf) -> int:
     project = _project_beside(path, options)
     compose = ComposeSettings() if project is None else settings_for(options.words, project)
     named_topics = {topic.partition(":")[0] for listed in options.topics for topic in listed.split(",")}
-    topics = [*options.topics, *(f"{name}:{size}" for name, size in compose.topics.items() if name not in named_topics)]
-    plan = plan_of(replace(options, topics=topics), None)
+    compose_topics = tuple(name for name in compose.topics if name not in named_topics)
+    topics = [*options.topics, *(f"{name}:{compose.topics[name]}" for name in compose_topics)]
+    plan = replace(plan_of(replace(options, topics=topics), None), compose_topics=compose_topics)
     variable_keys = compose.variable_keys or {"environment": _ONE_BROKER}
     environment = environment_of(read_keys(variable_keys, VARIABLE_KEYS), Path())
     [service] = plan.deployment.services
@@ -96,7 +98,8 @@ def _describe_command(path: Path, options: ExecOptions, plan_of: PlanOf) -> int:
     hints = Hints(Path(), read_input(options.sample, options.url), project=project, databases=compose.databases)
     described = _with_services(plan, [service])
     discovery = _watch(described, hints, options)
-    if not (discovery.read or discovery.written or discovery.dependencies):
+    has_begun = discovery.is_interrupted and (discovery.recordings or any(discovery.hosts.values()))
+    if not (discovery.read or discovery.written or discovery.dependencies or has_begun):
         return show_discovery(None, discovery, options)
 
     secrets = [
@@ -107,7 +110,8 @@ def _describe_command(path: Path, options: ExecOptions, plan_of: PlanOf) -> int:
     with output_tail.hiding(secrets):
         file = _store_recordings(described.deployment, discovery, hints, options)
         service_keys = {"command": command_line(options.words), **variable_keys}
-        _create(path, list(file.whole(typed_settings(options) | {"topic": topics}, service_keys)))
+        lines = file.whole(typed_settings(options) | {"topic": topics}, service_keys, compose_topics)
+        discovery.failures += _create_config(path, list(lines))
     return show_discovery(path, discovery, options, file.recorded_files)
 
 
@@ -191,6 +195,14 @@ def _store_recordings(deployment: Deployment, discovery: Discovery, hints: Hints
     url = (discovery.requests or hints.given).url_at(OWN_PORT)
     with output_tail.hiding(secret for feed in discovery.feeds if feed.endpoint for secret in feed.endpoint.secrets):
         return WatchedFile(deployment, discovery, options.never, url and masked(url), recorded_files)
+
+
+def _create_config(path: Path, lines: Sequence[str]) -> list[str]:
+    """Load a draft, and write it. One that cannot be loaded is kept too, with the reason, which is also returned."""
+    refusal = why_unloadable(path, "\n".join(lines))
+    failures = [f"correct the file before a test: {refusal}"] if refusal else []
+    _create(path, [*lines, *map(comment, failures)])
+    return failures
 
 
 def _create(path: Path, lines: Sequence[str]) -> None:

@@ -30,8 +30,9 @@ from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 _STARS = "***"
 
 
-def show_draft(path: Path, project: Project, draft: Draft, options: ExecOptions) -> int:
+def show_draft(path: Path, project: Project, draft: Draft, options: ExecOptions, failures: Sequence[str]) -> int:
     """Print what was read from a project, and return the exit code."""
+    code = EXIT_UNKNOWN if failures else EXIT_VALID
     summary = {
         "services": list(draft.services),
         "dependencies": [container.name for container in draft.dependencies],
@@ -40,14 +41,15 @@ def show_draft(path: Path, project: Project, draft: Draft, options: ExecOptions)
         "pipelines": list(map(str, draft.pipelines.values())),
     }
     if options.as_json:
-        rest = {"groups": [], "failures": [], "questions": _questions_in(path), "left_out": draft.omissions}
+        rest = {"groups": [], "failures": failures, "questions": _questions_in(path), "left_out": draft.omissions}
         output.print_json({"file": str(path), **summary, **rest})
-        return EXIT_VALID
+        return code
     screen = Screen(verbose=True)
     screen.heading((f"Wrote {path}", "bold"), f" from {project.file}. Nothing was started.")
     for label, names in summary.items():
         if names:
             screen.listed(label, [", ".join(names)])
+    screen.listed("failed", failures)
     screen.listed("left out", draft.omissions)
     screen.listed("answer", _questions_in(path))
     again = ""
@@ -56,7 +58,7 @@ def show_draft(path: Path, project: Project, draft: Draft, options: ExecOptions)
     screen.listed("then", [f"run --init --update{again}, which watches the services and adds what the file lacks"])
     _add_next_steps(screen, path, options)
     screen.show()
-    return EXIT_VALID
+    return code
 
 
 def show_discovery(
@@ -66,7 +68,7 @@ def show_discovery(
     recorded_files: Mapping[str, str] | None = None,
     additions: Sequence[str] | None = None,
 ) -> int:
-    """Print what watching has found, and return the exit code.
+    """Print what watching has found, and return the exit code. Raises KeyboardInterrupt if it was interrupted.
 
     path: None if there is no file.
     additions: the lines that an existing file lacked; None for a new file.
@@ -108,7 +110,9 @@ def show_discovery(
         if additions:
             advice = "Add these lines, or replace those with the same key; --update does that:"
             say("These settings were added:" if options.update else advice, "", *additions)
-    return EXIT_UNKNOWN if discovery.failures else EXIT_VALID
+    if discovery.is_interrupted:
+        raise KeyboardInterrupt
+    return EXIT_VALID if discovery.is_ready else EXIT_UNKNOWN
 
 
 def _questions_in(path: Path) -> list[str]:
@@ -160,7 +164,7 @@ def _add_remaining_work(screen: Screen, path: Path, discovery: Discovery, option
     screen.listed("answer", _questions_in(path))
     if _STARS in read_text(path):
         screen.listed("note", [f"{_STARS} stands for a secret; pass that in a variable"])
-    if not discovery.failures:
+    if discovery.is_ready:
         _add_next_steps(screen, path, options)
 
 

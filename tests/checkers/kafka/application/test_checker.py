@@ -78,7 +78,7 @@ ONE_KEY = {"keys": "kkk"}
             .produce("a")
             .ask("app-wait", "in-1", offset=1),
             "NoSkippedInput",
-            "Set auto.offset.reset=earliest",
+            "needs auto.offset.reset=earliest",
         ),
     ],
 )

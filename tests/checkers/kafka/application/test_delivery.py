@@ -83,3 +83,53 @@ def test_idle_exits_and_rare_crashes_without_a_group_are_no_stall() -> None:
 def test_a_repeated_fetch_does_not_renew_the_wait_for_an_unread_partition() -> None:
     run = fed().produce("e", to="in-1").end_setup().fetch().wait(8).fetch().wait(8)
     assert "ConsumerProgress" in run.check(**FED, reading=["in-0", "in-1"]).counts
+
+
+def two_groups() -> Run:
+    return fed().ask("app-assignment", "audit", connection=2, partitions=["in-0"]).join()
+
+
+def commit_both(run: Run) -> Run:
+    return run.commit(4).ask("app-commit", "audit", connection=2, offsets={"in-0": 4}, producer=None)
+
+
+@pytest.mark.parametrize(
+    ("fetches", "verdict"),
+    [
+        ([(0, 3), (0, 4)], "valid"),
+        ([(0, 3), (2, 4)], "unknown"),
+        ([(0, 3), (0, 3)], "unknown"),
+        ([(2, 3), (0, 4), (0, 5)], "unknown"),
+        ([(0, 1), (0, 2)], "valid"),
+        ([(2, 1), (0, 2)], "invalid"),
+    ],
+)
+def test_groups_with_one_client_id_need_their_own_fetches(fetches: list[tuple[int, int]], verdict: str) -> None:
+    run = two_groups()
+    for offset, connection in fetches:
+        run.fetch(offset, connection=connection)
+    assert commit_both(run).check(**FED).verdict == verdict
+
+
+@pytest.mark.parametrize("pipelines", [[], [["in", "out"]]])
+@pytest.mark.parametrize(("start", "verdict"), [(3, "invalid"), (4, "valid"), (5, "invalid")])
+def test_a_group_may_begin_at_the_end_before_the_feed(start: int, verdict: str, pipelines: list) -> None:
+    run = fed().join().produce("ef", to="in-0").fetch(start).produce("abcdef"[start:]).commit(6)
+    result = run.check(**FED | {"pipelines": pipelines})
+    assert (result.verdict, "after 4 earlier records" in str(result.notes)) == (verdict, start > 3)
+
+
+def test_a_group_with_an_offset_must_not_begin_at_the_end() -> None:
+    run = fed().commit(1).end_setup().join().produce("e", to="in-0").fetch(4).commit(5)
+    assert run.check(**FED).verdict == "invalid"
+
+
+def test_a_seek_after_a_restart_is_not_blamed_on_a_filter_or_a_setting() -> None:
+    run = fed().join().fetch().produce("a").commit(1).kill().join().fetch(3).produce("d").commit(4)
+    [violation] = run.check().violations
+    assert "went on at offset 3 of in-0, although its group had committed only offset 1" in violation.message
+
+
+def test_a_write_after_a_restart_is_not_blamed_on_a_retry() -> None:
+    [violation] = Run().produce("a").kill().produce("a").check().violations
+    assert "after its restart" in violation.message

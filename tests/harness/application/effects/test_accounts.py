@@ -12,7 +12,7 @@ from fencepost.harness.application.effects.databases import location_of, names_o
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import GARBAGE, Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, Surroundings, learn
-from fencepost.harness.application.effects.places import Demand, Demands, read_demands
+from fencepost.harness.application.effects.places import Demand, Demands, read_demands, read_numbers
 from fencepost.harness.application.effects.reading import read_dump
 from fencepost.harness.application.effects.rejections import Probed, with_rejections
 from fencepost.harness.application.effects.traces import REQUESTS, Delivery, Input, Traces
@@ -38,7 +38,9 @@ def traces_of(places: Places, source: str = "in") -> Traces:
 
 
 def demands_of(*texts: str) -> Demands:
-    return Demands(tuple(read_demands(texts).items()))
+    numbers = [text for text in texts if text[-1].isdecimal()]
+    given = read_demands(text for text in texts if text not in numbers)
+    return Demands(tuple(given.items()), numbers=tuple(read_numbers(numbers).items()))
 
 
 def learnt(first: Places, second: Places, *demands: str, source: str = "in") -> ExpectedEffects:
@@ -194,3 +196,49 @@ def test_input_is_rejected_if_it_goes_only_where_a_parser_puts_bad_records(
 def test_the_effects_of_an_earlier_version_are_read() -> None:
     stored = {"pipelines": [["", "in", "table:a", None, {}, 1, [], [], {}, "violation", "note"]]}
     assert FoundEffects.from_data(stored).pipelines[0].places == ["table:a"]
+
+
+LINES = [{"id": number, "line": line, "total": number % 7 + 9} for number in IDS for line in range(1 + number % 2 * 2)]
+
+
+@pytest.mark.parametrize(
+    "stated", [[], ["table:a=required"], *(["table:a=required", f"table:a={number}"] for number in ("1-3", "0-9"))]
+)
+@pytest.mark.parametrize(
+    "rows",
+    [
+        LINES,
+        [*LINES, LINES[0]],
+        [*LINES, LINES[-1]],
+        LINES[1:],
+        LINES[:-1],
+        [*LINES[:-1], LINES[-1] | {"total": 0}],
+        [*LINES[:-1], LINES[-1] | {"is_estimate": True}],
+    ],
+)
+def test_a_true_statement_never_hides_a_difference_from_the_reference(stated: list[str], rows: list[dict]) -> None:
+    comparison = compared({"table:a": LINES}, {"table:a": rows}, *stated)
+    [pipeline], [effect] = comparison.pipelines(str), comparison.expected.effects
+    has_extra = any(
+        len(items) > pipeline.most_by_input.get(name, pipeline.most) for name, items in pipeline.outputs.items()
+    )
+    assert bool(has_extra or comparison.missing(effect) or list(comparison.differences())) == (rows != LINES)
+    assert not list(comparison.left_out())
+
+
+def test_only_a_field_that_differs_without_faults_is_left_out() -> None:
+    first, second, third = ({"table:a": [row | {"pid": pid} for row in LINES]} for pid in range(3))
+    comparison = Comparison(learnt(first, second), traces_of(third), demands_of())
+    assert not list(comparison.differences())
+    assert list(comparison.left_out()) == ["the values of pid in table:a, which differ between runs without faults"]
+
+
+def test_stored_effects_of_format_3_keep_their_range() -> None:
+    consumer = ["", "in", False]
+    effect = [consumer, "table:a", [""], 0, {}, None, None, 1, 3, {}, True, [], False, False, "", []]
+    expected = effects_from_json(
+        [[consumer], [effect], [], [], ["table:a"], {"in": IDS}, None, [], [], [], {}, [], [], []]
+    )
+    comparison = Comparison(expected, traces_of({"table:a": LINES}), demands_of())
+    [pipeline] = comparison.pipelines(str)
+    assert (pipeline.most, pipeline.most_by_input, list(comparison.differences())) == (3, {}, [])

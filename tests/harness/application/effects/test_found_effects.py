@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import signal
 import sys
 import tomllib
 from collections.abc import Iterator
@@ -13,6 +14,8 @@ import pytest
 from command_line import Command, in_process
 from locations import ROOT
 
+from fencepost.harness.application.deployment.config_file import COMPOSE_TOPICS
+from fencepost.harness.application.discovery import proposals
 from fencepost.harness.application.running import second_control
 from fencepost.harness.application.virtual.launch import close_fork_servers
 
@@ -403,10 +406,8 @@ def test_two_replicas_fail_a_sweep_only_if_they_are_stated(
     assert [case["state"] for case in result.get("cases", ()) if case["row"] == "replicas"] == states
 
 
-def test_a_stated_effect_is_not_learnt_again_and_its_values_are_compared(
-    fencepost: Command, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.delattr(second_control, "_perform")
+@pytest.mark.slow
+def test_the_values_of_a_stated_effect_are_compared(fencepost: Command) -> None:
     adds_up = "sql('INSERT INTO once VALUES (?, 5) ON CONFLICT DO UPDATE SET value = value + 5', id)"
     result = result_of(
         fencepost, f'effects-per-input."table:once" = 1\n{FEED}{command("late", adds_up)}', "crash-before-commit"
@@ -468,3 +469,69 @@ def test_refused_calls_outlast_the_retries_of_a_driver(fencepost: Command, at_la
     Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
     exit_code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case", "refused")
     assert (exit_code, "NoSkippedInput" in out) == (code, bool(code)), out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("total", "verdict"), [("id % 7", "valid"), ("id % 7 if min(seen) % 1000 < 5 or id % 1000 < 40 else 0", "unknown")]
+)
+def test_the_reference_covers_input_that_only_a_longer_run_has(fencepost: Command, total: str, verdict: str) -> None:
+    work = f"seen.add(id); sql('INSERT INTO once VALUES (?, ?)', id, {total})"
+    keys = 'feed = "orders:2/s"\neffects-per-input."table:once" = 1\n' + command("late", work)
+    Path("fencepost.toml").write_text(SMALL.replace('duration = "2s"', "") + keys)
+    # The seed makes the crash late, so that the feed goes on beyond its usual 40 records.
+    result = json.loads(fencepost("exec", "--json", "--virtual-time", "--schedule=crash-after-commit", "--seed=4")[1])
+    assert (result["verdict"], "#value" in reasons(result)) == (verdict, verdict == "unknown"), reasons(result)
+
+
+@pytest.mark.slow
+def test_an_interrupted_init_saves_what_it_has(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(second_control, "_perform", lambda *_: signal.raise_signal(signal.SIGINT))
+    code, out, text = initialised(fencepost, "late", ROW)
+    assert (code != 0, "interrupted" in out, list(tomllib.loads(text)["feed"])) == (True, True, ["orders"])
+
+
+@pytest.mark.slow
+def test_init_reports_a_draft_that_cannot_be_loaded(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(proposals, "number_to_state", lambda _: "2-1")
+    code, out, _ = initialised(fencepost, "late", ROW)
+    assert (code, "correct the file" in out) == (2, True)
+
+
+def store_without_parsing() -> str:
+    """Make the service an archive, and return its work."""
+    Path("service.py").write_text(Path("service.py").read_text().replace("json.loads(record.value)", "{'a': 1}"))
+    return "append('archive.txt', record.key)"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("comment", "verdict"), [("", "unknown"), (f"{COMPOSE_TOPICS}out\n", "valid")])
+def test_only_a_declared_unused_topic_suggests_rejected_input(fencepost: Command, comment: str, verdict: str) -> None:
+    result = without_faults(fencepost, comment + command("late", store_without_parsing()))
+    assert result["verdict"] == verdict, reasons(result)
+
+
+@pytest.mark.slow
+def test_init_asks_about_a_forwarder(fencepost: Command) -> None:
+    code, out, _ = initialised(fencepost, "late", store_without_parsing())
+    assert (code, "question" in out, "failed" in out) == (2, True, False), out
+
+
+@pytest.mark.slow
+def test_a_repartition_topic_is_a_step_within_its_service(fencepost: Command) -> None:
+    source = Path("service.py").read_text()
+    Path("service.py").write_text(source.replace("Consumer(topic,", "Consumer(topic, 'a-repartition',"))
+    work = f"send('a-repartition', {{'id': id}}) if record.topic == 'orders' else {ROW}"
+    result = without_faults(fencepost, command("late", work), "--topic=orders,a-repartition")
+    assert (result["verdict"], "orders to table:once" in str(result)) == ("valid", True), reasons(result)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("tries", "is_retrying"), [(6, False), (99, True)])
+def test_a_refusal_says_if_the_service_never_gave_up(fencepost: Command, tries: int, is_retrying: bool) -> None:
+    work = f"for _ in range({tries}):\n  try: {CALL}; break\n  except OSError: import time; time.sleep(20)\n"
+    work += "else: os._exit(1)"
+    dependency = '[dependency.mail]\ncommand = "python server.py {port} 204 pass"\nvariable = "MAIL"\n'
+    Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
+    code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case", "call-1/refused")
+    assert (code, "error handling was not reached" in " ".join(out.split())) == (0, is_retrying), out

@@ -1,0 +1,101 @@
+"""Tells when a service has given up on a dependency that refuses its calls.
+
+A driver repeats a refused call by itself. The service's own error handling has run only once its process exits, or it
+goes on to later input.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from fencepost.checkers.core.notes import Note, NoteKind
+from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.histories.event import OK, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.vocabulary import AppCommit, AppProduce, DependencyAnswer, DependencyStep
+
+#: Common drivers and pools wait up to 30 s for a connection before they report an error.
+SHORT_REFUSAL_US = 35_000_000
+
+
+class Blockade:
+    """Follows the history while a dependency refuses the calls of these instances.
+
+    refused: their connections and calls that were refused.
+    """
+
+    def __init__(self, instances: Sequence[int]) -> None:
+        self._instances = instances
+        self.refused: list[DependencyStep] = []
+        #: By partition, the first offset that was written after the first refusal.
+        self._later_input: dict[str, int] = {}
+        #: By group and partition, the last committed offset.
+        self._committed: dict[tuple[str, str], int] = {}
+        self._has_gone_on = False
+
+    def feed(self, event: Event) -> None:
+        """Take the next event of the history."""
+        if isinstance(event, DependencyStep) and event.cut and event.instance in self._instances:
+            self.refused.append(event)
+        elif isinstance(event, AppProduce) and self.refused and event.type == OK and event.base_offset is not None:
+            self._later_input.setdefault(event.key, event.base_offset)
+        elif isinstance(event, AppCommit) and event.type == OK and event.instance in self._instances:
+            for key, offset in event.offsets.items():
+                # Auto-commit soon passes the refused record while the driver still retries. More needs another poll.
+                is_late_step = self.is_long(event.time_us) and offset > self._committed.get((event.key, key), 0)
+                self._has_gone_on |= is_late_step or offset > self._later_input.get(key, offset)
+                self._committed[event.key, key] = offset
+
+    def is_long(self, now_us: int) -> bool:
+        """Return whether the refusal has outlasted the retries of common drivers."""
+        return bool(self.refused) and now_us > self.refused[0].time_us + SHORT_REFUSAL_US
+
+    def has_given_up(self, exits: Iterable[Sequence[int]]) -> bool:
+        """Return whether more refusals would show nothing new. `exits` has [instance, event index] pairs."""
+        if not self.refused:
+            return False
+        return self._has_gone_on or any(
+            instance in self._instances and index > self.refused[0].index for instance, index in exits
+        )
+
+
+def retrying_notes(reader: ApplicationReader) -> Iterator[Note]:
+    """Yield a note for each refusal that ended while an instance was still retrying."""
+    for fault in reader.faults.values():
+        if not has_trait(fault.event.f, Trait.MEETS_CALLS):
+            continue
+        calls = [
+            call
+            for call in reader.failed_calls
+            if call.cut
+            and not isinstance(call, DependencyAnswer)
+            and fault.event.time_us <= call.time_us <= fault.end_us
+        ]
+        for instance, dependency in dict.fromkeys((call.instance, call.key) for call in calls):
+            own = [call for call in calls if (call.instance, call.key) == (instance, dependency)]
+            if own[1:] and _was_retrying(reader, own, fault.end_us):
+                yield Note.of(
+                    NoteKind.STILL_RETRYING,
+                    dependency,
+                    f"{reader.app_header.name_of(instance)} was still retrying when {dependency} stopped refusing its "
+                    f"calls after {rough_duration(fault.end_us - own[0].time_us)}, "
+                    "so its error handling was not reached",
+                )
+
+
+def _was_retrying(reader: ApplicationReader, refused: Sequence[DependencyStep], end_us: int) -> bool:
+    first, last = refused[0], refused[-1]
+    again = next((call for call in reader.calls if call.instance == first.instance and call.index > last.index), None)
+    if again is None or reader.has_ended_since(first.instance, first.index, again.index):
+        return False
+    commits = [commit for commit in reader.commit_answers if commit.instance == first.instance]
+    if not commits and (reader.app_header.unsure_ids or reader.effects.unsure):  # it has answered with errors
+        return False
+    blockade = Blockade([first.instance])
+    writes = (send.answer for partition in reader.finish() for send in partition.sends if send.answer)
+    for event in sorted([*refused, *commits, *writes], key=lambda event: event.index):
+        if event.time_us <= end_us:
+            blockade.feed(event)
+    is_stuck = bool(commits) and not any(first.time_us < commit.time_us <= end_us for commit in commits)
+    # With exponential backoff, the last wait can be longer than all earlier ones together.
+    has_kept_calling = end_us - last.time_us <= 2 * (last.time_us - first.time_us)
+    return (is_stuck or has_kept_calling) and not blockade.has_given_up(())
