@@ -522,7 +522,7 @@ def test_a_repartition_topic_is_a_step_within_its_service(fencepost: Command) ->
     source = Path("service.py").read_text()
     Path("service.py").write_text(source.replace("Consumer(topic,", "Consumer(topic, 'a-repartition',"))
     work = f"send('a-repartition', {{'id': id}}) if record.topic == 'orders' else {ROW}"
-    result = without_faults(fencepost, command("late", work), "--topic=orders,a-repartition")
+    result = without_faults(fencepost, command("late", work), "--topic=orders", "--topic=a-repartition")
     assert (result["verdict"], "orders to table:once" in str(result)) == ("valid", True), reasons(result)
 
 
