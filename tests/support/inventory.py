@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from dataclasses import is_dataclass
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
@@ -170,7 +171,7 @@ def _kept_for_plugins(name: str) -> list[str]:
 def _takes(thing: Any) -> list[str]:
     if isinstance(thing, ModuleType) or not callable(thing) or get_origin(thing) is Literal:
         return []
-    is_error = isinstance(thing, type) and issubclass(thing, BaseException)
+    is_error = isinstance(thing, type) and issubclass(thing, BaseException) and not is_dataclass(thing)
     takes = set[str]() if is_error else {f"({name})" for name in inspect.signature(thing).parameters}
     if isinstance(thing, type):
         ours = (base for base in thing.__mro__ if base.__module__.startswith("fencepost"))
