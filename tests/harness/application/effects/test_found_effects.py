@@ -533,5 +533,6 @@ def test_a_refusal_says_if_the_service_never_gave_up(fencepost: Command, tries: 
     work += "else: os._exit(1)"
     dependency = '[dependency.mail]\ncommand = "python server.py {port} 204 pass"\nvariable = "MAIL"\n'
     Path("fencepost.toml").write_text(SMALL + FEED + command("late", work) + dependency)
-    code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case", "call-1/refused")
+    # A wait that begins just before the refusal ends must fit into the recovery timeout.
+    code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case=call-1/refused", "--recover-within=90s")
     assert (code, "error handling was not reached" in " ".join(out.split())) == (0, is_retrying), out
