@@ -37,6 +37,7 @@ class FencedEpoch(StrEnum):
     QUORUM = "quorum"
     PARTITION = "partition"
     COORDINATOR = "coordinator"
+    STATIC_MEMBER = "static-member"
 
 
 #: The errors with which a node refuses a stale epoch, generation or version. Raft uses FENCED_LEADER_EPOCH too.
@@ -46,7 +47,7 @@ FENCING_ERRORS: Mapping[str | None, FencedEpoch] = {
     "FENCED_LEADER_EPOCH": FencedEpoch.LEADER,
     "INVALID_UPDATE_VERSION": FencedEpoch.PARTITION,
     "ILLEGAL_GENERATION": FencedEpoch.CONSUMER,
-    "FENCED_INSTANCE_ID": FencedEpoch.CONSUMER,
+    "FENCED_INSTANCE_ID": FencedEpoch.STATIC_MEMBER,
     "FENCED_MEMBER_EPOCH": FencedEpoch.CONSUMER,
     "STALE_MEMBER_EPOCH": FencedEpoch.CONSUMER,
     "PRODUCER_FENCED": FencedEpoch.PRODUCER,

@@ -138,7 +138,7 @@ MAJORITY_LOST = Reason(
     "Too many voters are gone permanently, or have another disk or address.",
 )
 NODE_MISSING = Reason(
-    "outside-the-core", "a node stayed down", "Recovery needs a node that a permanent fault still affects."
+    "outside-the-core", "a fault kept a node down", "Recovery needs a node that a permanent fault still affects."
 )
 UNREGISTERED = Reason(
     "unregistered-on-request", "a broker was unregistered", "An administrator unregistered the broker."

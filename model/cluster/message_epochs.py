@@ -1,4 +1,4 @@
-"""The epochs that each message between servers carries, and which responses accept them. `epoch_witness` uses this.
+"""The epochs that servers' messages and fetches carry, and which responses accept them. `epoch_witness` uses this.
 
 A *scope* says which epoch is meant: the quorum's, the controller's, one broker's, or one partition's leader epoch. An
 *authority* is one epoch of a message, with its scope.
@@ -48,6 +48,10 @@ def _of_fetch(request: data.FollowerFetchRequest) -> Sequence[Authority]:
     return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part in request.partitions]
 
 
+def _of_consumer(request: data.FetchRequest) -> Sequence[Authority]:
+    return (((_LEADER, request.name), request.current_leader_epoch, request.topic_id),)
+
+
 def _of_fetched(response: data.FollowerFetchResponse) -> Sequence[Authority]:
     return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part, _ in response.partitions]
 
@@ -71,6 +75,7 @@ AUTHORITIES: dict[type, Callable[[Any], Sequence[Authority]]] = {
     zk_controller.UpdateMetadataRequest: _of_controller,
     zk_controller.LeaderAndIsrRequest: _of_roles,
     zk_controller.StopReplicaRequest: _of_roles,
+    data.FetchRequest: _of_consumer,
     data.FollowerFetchRequest: _of_fetch,
     data.FollowerFetchResponse: _of_fetched,
 }
@@ -91,6 +96,8 @@ def refused_epoch(request: Any, response: Any, scope: Scope) -> FencedEpoch | No
     if isinstance(response, data.FollowerFetchResponse):
         error = next((answer.error for part, answer in response.partitions if part.name == partition), None)
         return FENCING_ERRORS.get(error)
+    if isinstance(response, data.FetchResponse):
+        return FENCING_ERRORS.get(response.error)
     if kind == _LEADER:
         # Kafka refuses one partition's stale leader epoch in LeaderAndIsr with STALE_CONTROLLER_EPOCH.
         by_partition = {f"{topic}-{index}": error for (topic, index), error in response.partition_errors}

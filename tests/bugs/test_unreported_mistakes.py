@@ -66,6 +66,20 @@ CASES = {
         ),
         spec_of("kraft"),
     ),
+    "consumer's stale leader epoch": (
+        "NoStaleAuthority",
+        Edit("broker.partition:Partition.fetch", "", "if request.replica_id < 0: request.current_leader_epoch = -1"),
+        RunSpec(1, duration_us=8_000_000, faults=["partition controllers from brokers at 2s for 3s"]),
+    ),
+    "early acknowledgement without the record's position": (
+        "AnsweredOnceCommitted",
+        Edit(
+            "broker.groups.offsets:GroupOffsets._append_commit",
+            "write.then(self._answer_commit, shard, shard.epoch, write, reply)",
+            "reply.send(OffsetCommitResponse(None, shard.epoch))",
+        ),
+        RunSpec(1, duration_us=3_000_000, faults=[]),
+    ),
     "no resignation": (
         "DeposedControllerResigns",
         returns("zk_controller.controller:ZkController._resign", None),

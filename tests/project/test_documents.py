@@ -61,4 +61,4 @@ def test_the_example_of_a_valid_run_tries_all_four_invariants(command: Command) 
     arguments = examples(ROOT / "docs" / "results" / "verdicts.md")[0]
     before, last, after = command(*arguments)[1].partition("metadata consistency")
     assert last
-    assert "not tried:" not in words(before + after.partition("\n")[0])
+    assert words(before + after.partition("\n")[0]).count(" held") == 5

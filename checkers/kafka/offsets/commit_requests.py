@@ -37,6 +37,7 @@ AS_SENT = Rule(
     "A coordinator acknowledges a commit only after it has appended those offsets, for that member and generation.",
     "KIP-447",
     layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.EPOCH_FENCING,),
 )
 RETAINED = Rule(
     "OffsetKeptForRetention",

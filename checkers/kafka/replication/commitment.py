@@ -150,14 +150,20 @@ class Commitment(BaseChecker):
 
     @handles(OK)
     def _check_offset_commit(self, event: ev.OffsetWrite) -> None:
-        key = event.partition
+        position, key = event.record_offset, event.partition
         self.compared(ANSWERED)
-        if key is not None and event.record_offset >= self._highest.get(key, 0):
+        if isinstance(event, ev.CommitOffsets) and event.zxids is None and self.header.is_witnessed:
+            # The position in the response is the coordinator's own word, so look for the records too.
+            for partition, offset in (event.offsets or {}).items():
+                record = self._commits.get((event.key, partition, offset))
+                if record is not None and (key is None or record[0] > position):
+                    position, key, _ = record
+        if key is not None and position >= self._highest.get(key, 0):
             what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
             self.report(
                 ANSWERED,
                 f"{what} of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
-                f"record is at offset {event.record_offset} of {key}, {self._not_committed(key)}",
+                f"record is at offset {position} of {key}, {self._not_committed(key)}",
                 event,
                 key=key,
                 against=self._highest_in.get(key),

@@ -6,7 +6,7 @@ a reason not to check it.
 
 VALID: 24 runs with 588 faults
   single controller      held through 17 failovers
-  epoch fencing          held for controller and leader epochs; not tried for broker, consumer and producer epochs
+  epoch fencing          held for controller and leader epochs; not tried: no stale broker epoch arrived
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -214,7 +214,8 @@ def _data_words(claim: Claim, has_faults: bool) -> str:
     else:
         words = f"held: none of {things} was lost"
     unread = counts[Count.NOT_READ] - claim.waivers[causes.DELETED_TOPIC.name]
-    return f"{words}; {unread:,} more not read" if unread > 0 and checked else words
+    why = joined((causes.reason_words(reason) for reason in claim.waivers if reason != causes.DELETED_TOPIC.name), "or")
+    return f"{words}; {unread:,} more not checked, because {why}" if unread > 0 and checked else words
 
 
 def _epochs(claim: Claim, were_tried: bool) -> list[str]:
@@ -229,7 +230,7 @@ def _fencing_words(claim: Claim, is_brief: bool) -> str:
     untried = _epochs(claim, were_tried=False)
     return (
         f"held for {joined(_epochs(claim, were_tried=True))} epochs"
-        + (f"; not tried for {joined(untried)} epochs" if untried else "")
+        + (f"; not tried: no stale {joined(untried, 'or')} epoch arrived" if untried else "")
         + ("" if is_brief else f" (stale requests refused: {', '.join(counted)})")
     )
 
@@ -253,7 +254,7 @@ def _held_words(claim: Claim, is_brief: bool) -> str:
             return f"held for {counts[Count.COMMITTED]:,} committed and {counts[Count.ABORTED]:,} aborted"
         case ClaimKind.METADATA_CONSISTENCY if is_brief and Count.RESTARTS in counts:
             events = {"failover": counts[Count.FAILOVERS], "restart": counts[Count.RESTARTS]}
-            of_nodes = joined(count(number, noun) for noun, number in events.items() if number)
+            of_nodes = " and ".join(count(number, noun) for noun, number in events.items() if number)
             return f"held through {of_nodes or count(counts[Count.CHALLENGES], 'leader change')}"
         case ClaimKind.SHARE_GROUPS if is_brief:
             return "held"

@@ -147,7 +147,7 @@ def add_simulated(screen: Screen, cluster: "ClusterUnderTest", nodes: str, given
         return
     planted = f", but with {joined(given.bugs)}" if given.bugs else ""
     _, *of_user = cluster.lines(with_generated=False)
-    screen.listed("simulated", [f"{cluster.title}, {nodes}, most known bugs fixed{planted}", *of_user])
+    screen.listed("simulated", [f"{cluster.title}, {nodes}, without most known bugs{planted}", *of_user])
 
 
 def add_written_notes(screen: Screen, spec: "RunSpec") -> None:

@@ -1,7 +1,7 @@
 """The totals of a campaign, in words that need no glossary and in numbers that add up.
 
 lost       8 records, 3 commits: the last in-sync replica lost unsynced data
-by design  22 findings: 21 about that loss, 1 because a node stayed down
+by design  22 findings: 21 about that loss, 1 because a fault kept a node down
 faults     97 crashes, 58 pauses, 131 partitions, 40 delays, 149 others
 """
 

@@ -9,7 +9,7 @@ _NEVER = {
     ClaimKind.SINGLE_CONTROLLER: ("no failover", _PAUSES),
     ClaimKind.EPOCH_FENCING: ("no stale request", _PAUSES),
     ClaimKind.COMMITTED_OFFSETS: ("no new coordinator", _KILLS),
-    ClaimKind.ACKNOWLEDGED_RECORDS: ("no new leader", _KILLS),
+    ClaimKind.ACKNOWLEDGED_RECORDS: ("their leaders stayed", _KILLS),
     ClaimKind.METADATA_CONSISTENCY: ("no failover or restart", _KILLS),
     ClaimKind.REPLICATED_LOGS: ("no failover or restart", _KILLS),
     ClaimKind.TRANSACTIONS: ("none was disturbed", _KILLS),

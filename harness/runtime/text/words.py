@@ -25,12 +25,12 @@ def read_size(text: str) -> int:
     return int(match[1]) * scale + int((match[2] or "0").ljust(6, "0")) * scale // 1_000_000
 
 
-def joined(words: Iterable[Any]) -> str:
+def joined(words: Iterable[Any], conjunction: str = "and") -> str:
     """Join words as "a, b and c"; return "none" if there are none."""
     parts = [str(word) for word in words]
     if len(parts) == 1:
         return parts[0]
-    return f"{', '.join(parts[:-1])} and {parts[-1]}" if parts else "none"
+    return f"{', '.join(parts[:-1])} {conjunction} {parts[-1]}" if parts else "none"
 
 
 def shape_words(mode: Mode, shape: Any) -> str:

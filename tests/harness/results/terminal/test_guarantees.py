@@ -69,7 +69,7 @@ def test_acls_and_watches_are_no_comparisons_of_metadata() -> None:
     ("schedule", "words"),
     [
         ("zombie-controller", r"epoch fencing +held for controller"),
-        ("none.json", r"epoch fencing .*not tried(: no stale request| for controller)"),
+        ("none.json", r"epoch fencing .*not tried: no stale (request|controller)"),
         ("last-replica-standing", r"^VALID: 1 run with 3 faults; 3 records lost by design\n"),
         ("majority.json", r"recovery +not checked where the quorum had lost(.|\n)*101 stays down, 102 stays down"),
     ],

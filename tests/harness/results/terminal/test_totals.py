@@ -17,7 +17,7 @@ def test_losses_and_their_findings_are_counted_apart() -> None:
         "1 record: the producer used acks=0 or acks=1",
     ]
     findings = {"last-replica-standing": 2, "lost-with-log": 5, "outside-the-core": 1}
-    assert tolerated_lines(findings, stored) == ["8 findings: 7 about that loss, 1 because a node stayed down"]
+    assert tolerated_lines(findings, stored) == ["8 findings: 7 about that loss, 1 because a fault kept a node down"]
     assert tolerated_lines({}, stored) == []
 
 
