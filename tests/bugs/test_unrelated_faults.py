@@ -85,6 +85,8 @@ def spare_fault(kind: Kind, rng: Stream, spec: RunSpec, node: int, at_us: int) -
     fault["beyond" if spec.mode != "migration" and rng.chance(1, 2) else "asked"] = True
     own = {"topic": SPARE, "replicas": [node], "other": {"role": "active-controller"}, "offset_us": 3_600_000_000}
     fault |= {name: value for name, value in own.items() if name in (*kind.needs, *kind.may)}
+    if "others" in fault:
+        fault.pop("other", None)
     if kind.lasts:
         fault["duration_us"] = spec.duration_us - at_us
     if Trait.NEEDS_MESSAGE in kind.traits:

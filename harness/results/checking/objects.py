@@ -8,7 +8,6 @@ from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.linearizability.check import SearchOptions, analyse, search_engine
 from fencepost.checkers.linearizability.evidence import EvidenceTally
 from fencepost.checkers.linearizability.models import make_model
-from fencepost.checkers.linearizability.models.key_value import KeyValue, honouring_found
 from fencepost.checkers.linearizability.models.verbatim import VerbatimReader
 from fencepost.checkers.linearizability.operation import GrowingColumns, Model, Operation
 from fencepost.harness.results.checking.initial_values import suggest_initial
@@ -48,8 +47,10 @@ def check_object(
             operations.extend(batch)
             tally.add(batch, batch.failed)
     outcome.evidence = evidence = tally.evidence(operations)
-    if reading.has_found and type(model) is KeyValue:
-        model = honouring_found(model, operations, reading)
+    if reading.has_found:
+        from fencepost.checkers.linearizability.models.key_value import KeyValue, honouring_found
+
+        model = honouring_found(model, operations, reading) if type(model) is KeyValue else model
     locator = Locator(calls, model, reading)
     options = SearchOptions(not whole, budget, search_engine(request.engine), file_time=locator.time.file_time())
     with gc_delayed():

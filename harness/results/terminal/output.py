@@ -84,17 +84,16 @@ def print_run(
     effects: if the user has written the faults, what they did.
     figures: further lines about a real cluster, by label.
     is_generated: the user has added nothing to the run.
-    given: the spec as the user has given it, before the seed completed it.
+    given: a simulation's spec as the user has given it, before the seed completed it.
     """
     screen, verdict = Screen(verbose=verbose), report.verdict
-    given = given or result.spec
-    add_verdict(screen, report, asked=asked_guarantees(given))
+    add_verdict(screen, report, asked=asked_guarantees(given) if given else ())
     if effects is not None:
         screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
         add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
-    if cluster is not None and is_brief(screen, verdict, result.claims):
+    if cluster is not None and given is not None and is_brief(screen, verdict, result.claims):
         _add_passed_run(screen, result, report, cluster, given)
         screen.show()
         return
