@@ -126,6 +126,7 @@ def test_a_proposal_is_short_and_uses_only_public_names(name: str) -> None:
         for name in CASES
     ],
 )
+@pytest.mark.explains
 def test_a_proposal_gets_the_right_verdict(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -140,8 +141,8 @@ def test_a_proposal_gets_the_right_verdict(
     result = json.loads(printed)
     assert result["verdict"] == verdict, (result["evidence"]["gaps"], [one["message"] for one in result["violations"]])
     if verdict == "invalid":
-        first = result["violations"][0]
-        assert first["without_change"] == []
-        assert any(f"{name}.py:" in step["words"] for step in first["steps"])
+        (explained,) = [one for one in result["violations"] if "change_blame" in one]
+        assert explained["without_change"] == []
+        assert any(line.startswith(f"{name}.py:") for line in explained["change_blame"]["needed"].values())
     if expected is not None:
         assert result["baseline"]["measures"][expected[0]][expected[1]] == 1
