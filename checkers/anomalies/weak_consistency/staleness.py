@@ -64,7 +64,7 @@ def analyse(
     notes = []
     try:
         calls = FUNCTIONS.read(paced(calls, limits.spend), evidence, initial, negative_answers)
-        versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
+        versioned = any(call.type == OK and call.extra_ok.get("version") is not None for call in calls)
         name = "versioned-register" if versioned else "cas-register"
         model, operations = make_model(name, initial), OBJECTS[name].read(paced(calls, limits.spend))
         clock = calls[0].clock if calls else PLAIN_CLOCK

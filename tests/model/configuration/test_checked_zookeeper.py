@@ -158,7 +158,7 @@ def test_bad_values_are_refused_with_what_is_allowed(text: str, words: str) -> N
 
 def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path: Path, command: Command) -> None:
     (tmp_path / "zoo.cfg").write_text(ENSEMBLE)
-    arguments = ["run", "--seed", "1", "--duration", "1s", "--zookeeper-properties", "zoo.cfg"]
+    arguments = ["run", "--seed", "1", "--duration", "1s", "--zookeeper-properties", "zoo.cfg", "--verbose"]
     code, output, _ = command(*arguments, "--mode", "zk", "--brokers", "1", "--clients", "1", "--profile", "campaign")
     assert code == 0
     assert "3 ZooKeeper servers, 1 broker" in output

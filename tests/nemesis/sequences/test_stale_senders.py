@@ -84,7 +84,8 @@ def test_a_cluster_without_the_check_is_detected(
     spec = with_steady_workload(repeating(sequence, 1))
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(owner, guard, lambda *_: False)
-    assert SpecRun(spec, ["EpochFencing"]).breaks("EpochFencing")
+    rule = "LiveSessionKept" if guard == "is_duplicate_registration" else "EpochFencing"
+    assert SpecRun(spec, [rule]).breaks(rule)
 
 
 def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
