@@ -1,4 +1,4 @@
-"""The values that somebody has configured or requested. No other value explains or excuses a loss."""
+"""The values that somebody has configured or requested. No other value explains or permits a loss."""
 
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS

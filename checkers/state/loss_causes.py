@@ -7,10 +7,10 @@ This loss is never expected.
 
 *Missing sync.* The leader lost the record as unsynced data, although it had to sync it. This loss is never expected.
 
-*Weak setting.* It comes before each of the following excuses, except a requested unclean election and a replaced
+*Weak setting.* It comes before each of the following reasons, except a requested unclean election and a replaced
 leader, which loses nothing. unclean.leader.election.enable=true permits the loss in an unclean election, and
 min.insync.replicas=1 or a single replica permits one in a disk fault. The violation names the setting. A value that
-nobody configured or requested is not named, and excuses nothing.
+nobody configured or requested is not named, and permits nothing.
 
 *Wiped quorum.* Before the leader started, so many voters had lost synced metadata that the quorum could forget
 committed metadata, and the committed metadata does contradict itself. (The quorum's own rules check whether the voters
