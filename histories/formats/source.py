@@ -6,7 +6,7 @@ are read line by line, but a JSON array and the formats of isolation checkers ar
 These are errors: a line over 512 MiB, nesting over 200 levels, a multi-line EDN string over 100,000 characters, an
 integer over 4,300 digits, and a time over 64 bits.
 
-`--timeout` (60 s) and `--memory` (2 GiB, enough for one to two million operations) also apply while reading. If either
+`--time-limit` (60 s) and `--memory` (2 GiB, enough for one to two million operations) also apply to reading. If either
 is reached, or the system runs out of memory, the verdict is `unknown`.
 """
 
