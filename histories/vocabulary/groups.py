@@ -190,13 +190,24 @@ class Exchange(KeyedObservation):
 
 
 class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="group"):
-    """A broker received a request of a group's member.
+    """A broker received a request of a group's member, or one to delete its offsets.
 
     In the consumer protocol, `generation` is the member epoch. `assignment` is what a SyncGroup proposes, and
-    `protocols` lists the assignors of a JoinGroup. A field that the request lacks is left out.
+    `protocols` lists the assignors of a JoinGroup. `attached` has the leader epoch and the CRC-32 of the metadata for
+    each offset that has either. A field that the request lacks is left out.
     """
 
-    api: Literal["join", "sync", "heartbeat", "leave", "consumer-heartbeat", "commit", "txn-commit"]
+    api: Literal[
+        "join",
+        "sync",
+        "heartbeat",
+        "leave",
+        "consumer-heartbeat",
+        "commit",
+        "txn-commit",
+        "delete-offsets",
+        "delete-group",
+    ]
     member: str
     instance: str | None
     generation: int = -1
@@ -208,7 +219,13 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
     rebalance_timeout_us: int | None = None
     assignment: Mapping[str, Sequence[str]] = EMPTY
     offsets: Mapping[str, int] = EMPTY
+    attached: Mapping[str, Sequence[int]] = EMPTY
     retention_us: int | None = None
+
+    @property
+    def is_deletion(self) -> bool:
+        """Whether it deletes offsets or the group. Such a request has no member."""
+        return self.api in ("delete-offsets", "delete-group")
 
 
 class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="group"):
@@ -261,6 +278,7 @@ class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
     """A coordinator or ZooKeeper has written a group's offsets, inside a transaction or not."""
 
     offsets: Mapping[str, int]
+    attached: Mapping[str, Sequence[int]] = EMPTY
     member: str | None = None
     instance: str | None = None
     current_member_of_instance: str | None = None

@@ -115,7 +115,7 @@ class KafkaApis:
         #: The internal topics whose creation this broker has requested and is waiting for.
         self._creating: list[str] = []
         self._requests: dict[type, Callable[[Any, Reply], None]] = {}
-        self._recorder = RequestRecorder(node)
+        self._recorder = RequestRecorder(node, self.coordinator)
 
     # --- what differs by mode -----------------------------------------------------------------------------------------
 

@@ -63,12 +63,6 @@ class LogCleaner:
             return
         kept = self._composer(Compaction)(log, old, self._node.wall_us, settings.tombstone_us).result()
         log.replace_start(old[-1].end_offset, kept)
-        value = {
-            "topic_id": partition.topic_id,
-            "end_offset": old[-1].end_offset,
-            "removed": sorted(_offsets(old) - _offsets(kept)),
-        }
-        self._node.observe("log-compacted", key=partition.name, value=value)
 
     def _cleanable(self, partition: Partition, settings: LogSettings) -> list[Segment]:
         """Return the segments that were not compacted before, and may be."""
@@ -87,7 +81,3 @@ class LogCleaner:
 
 def _size_bytes(batches: Sequence[RecordBatch]) -> int:
     return sum(batch.size_bytes for batch in batches)
-
-
-def _offsets(batches: Sequence[RecordBatch]) -> set[int]:
-    return {offset for batch in batches for offset in batch.record_offsets}

@@ -68,7 +68,7 @@ class LogRetention:
                     log.roll()  # only a closed segment is copied
                 break
             start_offset = segment.end_offset
-        partition.delete_local_before(start_offset)
+        log.delete_local_before(start_offset)
 
     def start_by_size(self, partition: Partition, retention_bytes: int) -> int:
         """Return the log's new start offset. What is left has at least `retention_bytes`."""

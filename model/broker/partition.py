@@ -140,18 +140,6 @@ class Partition(PartitionLog):
         error = self.fetch_error(request)
         if error is not None:
             return FetchResponse(error, high_watermark, log.start_offset, leader_epoch=self.leader_epoch)
-        has_epoch = request.current_leader_epoch == self.leader_epoch
-        if not has_epoch and request.current_leader_epoch != -1:
-            self._observe(
-                "request-accepted",
-                {
-                    "topic_id": self.topic_id,
-                    "request": "Fetch",
-                    "from": request.replica_id,
-                    "local_leader_epoch": self.leader_epoch,
-                },
-                leader_epoch=request.current_leader_epoch,
-            )
         diverging = self.divergence(request)
         if request.fetch_offset < log.start_offset or (
             request.fetch_offset > log.end_offset if diverging is None else diverging == UNDEFINED
@@ -163,7 +151,7 @@ class Partition(PartitionLog):
         if count and self.may_count_fetch(diverging):
             if self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch):
                 return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER, high_watermark, log.start_offset)
-            self.note_fetch(request, has_epoch and diverging is None)
+            self.note_fetch(request, request.current_leader_epoch == self.leader_epoch and diverging is None)
         if diverging is not None:
             return FetchResponse(None, high_watermark, log.start_offset, (), diverging, leader_epoch=self.leader_epoch)
         return self.read(request, high_watermark)
@@ -229,19 +217,6 @@ class Partition(PartitionLog):
         follower = self.followers.get(replica)
         if follower is None:
             return
-        # The evidence must not use `is_stale_incarnation`, because a bug may override that check.
-        registered = self._manager.image.brokers.get(replica)
-        if registered is not None and registered.broker_epoch > request.replica_epoch > -1 and not registered.fenced:
-            self._observe(
-                "request-accepted",
-                {
-                    "topic_id": self.topic_id,
-                    "request": "Fetch",
-                    "from": replica,
-                    "local_broker_epoch": registered.broker_epoch,
-                },
-                broker_epoch=request.replica_epoch,
-            )
         now_us = self._node.wall_us
         if request.fetch_offset >= end_offset:
             if now_us > follower.last_caught_up_us:  # hot path, and max() is slow

@@ -4,6 +4,7 @@ from typing import Any
 
 from fencepost.model.broker.partition_core import DelayedProduce
 from fencepost.model.broker.partition_producers import PartitionProducers
+from fencepost.model.broker.storage.replica_log import RemotePart
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, NEVER
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
@@ -12,13 +13,6 @@ from fencepost.model.protocol.tiered_storage import SegmentData
 
 
 class PartitionLog(PartitionProducers):
-    def observe_producer(self, batch: RecordBatch, sender: int) -> None:
-        """Record it if a batch is accepted although this log has a newer epoch of its producer."""
-        latest = self.log.producers.epoch(batch.producer_id)
-        if batch.producer_epoch < latest:
-            value = {"topic_id": self.topic_id, "request": "Produce", "from": sender, "local_producer_epoch": latest}
-            self._observe("request-accepted", value, producer_epoch=batch.producer_epoch)
-
     def next_batch(
         self,
         values: tuple[object, ...],
@@ -104,57 +98,21 @@ class PartitionLog(PartitionProducers):
 
     def delete_before(self, start_offset: int, why: str) -> None:
         """Raise the log start offset, unless it is that high already. why: as in the observation `log-start`."""
-        log = self.log
-        if start_offset <= log.start_offset:
-            return
-        removed = [batch for batch in log.batches_of_both_tiers() if batch.end_offset <= start_offset]
-        log.delete_before(start_offset)
-        value = {
-            "topic_id": self.topic_id,
-            "why": why,
-            "log_start_offset": start_offset,
-            "end_offset": log.end_offset,
-            "high_watermark": self.high_watermark,
-            "age_us": min((self._node.wall_us - batch.max_timestamp_us for batch in removed), default=None),
-            "kept_bytes": sum(batch.size_bytes for batch in log.batches_of_both_tiers()),
-        }
-        self._observe("log-start", value, leader_epoch=self.leader_epoch)
-        self._manager.on_log_start(self)
-
-    def delete_local_before(self, offset: int) -> None:
-        """Delete the local copies of records that are in tiered storage."""
-        if offset > self.log.local_start_offset:
-            self.log.delete_local_before(offset)
-            value = {"topic_id": self.topic_id, "local_start_offset": offset}
-            self._observe("local-log-start", value, leader_epoch=self.leader_epoch)
+        if start_offset > self.log.start_offset:
+            self.log.delete_before(start_offset, why)
+            self._manager.on_log_start(self)
 
     def restore(self, segment_id: str, data: SegmentData, log_start_offset: int, end_offset: int) -> None:
         """Discard a follower's log, and go on at `end_offset` with the epochs and producers of a remote segment."""
-        value = {
-            "topic_id": self.topic_id,
-            "leader": self.leader_id,
-            "log_start_offset": log_start_offset,
-            "old_end_offset": self.log.end_offset,
-            "segment": segment_id,
-            "local_start_offset": end_offset,
-        }
         earlier = [batch for batch in (*data.earlier, *data.batches) if batch.end_offset <= end_offset]
-        self.log.reset(end_offset, [entry for entry in data.epochs if entry[1] < end_offset], earlier)
-        self.log.set_start(log_start_offset)
-        self._observe("log-reset", value, leader_epoch=self.leader_epoch)
+        epochs = [entry for entry in data.epochs if entry[1] < end_offset]
+        self.log.reset(end_offset, epochs, RemotePart(segment_id, log_start_offset, earlier))
         self.set_follower_high_watermark(end_offset)
         self.observe_derived_state(with_producers=True)
 
     def start_over(self, start_offset: int, epochs: tuple[tuple[int, int], ...]) -> None:
         """Discard a follower's log, which ends below the leader's start, and go on there (truncateFullyAndStartAt)."""
-        value = {
-            "topic_id": self.topic_id,
-            "leader": self.leader_id,
-            "log_start_offset": start_offset,
-            "old_end_offset": self.log.end_offset,
-        }
         self.log.reset(start_offset, epochs)
-        self._observe("log-reset", value, leader_epoch=self.leader_epoch)
         self.set_follower_high_watermark(start_offset)
 
     def wait_for_commit(

@@ -82,7 +82,6 @@ class ProduceRequests:
             if error is not None or partition.log.write_fails():
                 self._answer(error or errors.KAFKA_STORAGE_ERROR, reply, request, -1, -1)
                 return
-            partition.observe_producer(batch, reply.peer)
             partition.append_as_leader(batch)
         stored = original or batch
         if request.acks == -1:

@@ -8,6 +8,9 @@ from functools import partial
 from typing import Any
 
 from fencepost.model.broker.groups.classic_state import common_protocols
+from fencepost.model.broker.groups.loader import GroupLoader
+from fencepost.model.broker.groups.member_witness import OnAnswer, watch_former_member
+from fencepost.model.broker.groups.offset_witness import attachments
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import group, transaction
@@ -41,12 +44,15 @@ class ReplyWrapper(Reply):
 
 
 class _RecordedReply(ReplyWrapper):
-    __slots__ = ("_f", "_key", "_node", "_number")
+    __slots__ = ("_f", "_key", "_node", "_number", "on_answer")
 
     def __init__(self, inner: Reply, node: Node, f: str, key: str, number: int) -> None:
         self._inner, self._node, self._f, self._key, self._number = inner, node, f, key, number
+        self.on_answer: OnAnswer | None = None
 
     def send(self, response: Any) -> None:
+        if self.on_answer is not None:
+            self.on_answer(response.error)
         value = {"request": self._number}
         if response.error is None and (fields := _RESPONSES.get(type(response))) is not None:
             value |= fields(response)
@@ -61,8 +67,8 @@ class _RecordedReply(ReplyWrapper):
 class RequestRecorder:
     """Numbers the requests of one process."""
 
-    def __init__(self, node: Node) -> None:
-        self._node = node
+    def __init__(self, node: Node, groups: GroupLoader) -> None:
+        self._node, self._groups = node, groups
         self._count = 0
 
     def around(self, handlers: Mapping[type, Handler]) -> dict[type, Handler]:
@@ -74,9 +80,13 @@ class RequestRecorder:
 
     def _for_group(self, handler: Handler, request: Any, reply: Reply) -> None:
         self._count += 1
-        value = {"request": self._count, "member": request.member_id, "instance": request.instance_id}
+        member, instance = getattr(request, "member_id", ""), getattr(request, "instance_id", None)
+        value = {"request": self._count, "member": member, "instance": instance}
         self._node.observe("group-request", request.group, value | _OF_GROUPS[type(request)](request))
-        handler(request, _RecordedReply(reply, self._node, "group-response", request.group, self._count))
+        recorded = _RecordedReply(reply, self._node, "group-response", request.group, self._count)
+        shard, _ = self._groups.loaded_shard_of(request.group)
+        recorded.on_answer = watch_former_member(self._node, shard, request, reply.peer)
+        handler(request, recorded)
 
     def _for_id(self, handler: Handler, request: Any, reply: Reply) -> None:
         key = request.transactional_id
@@ -125,9 +135,11 @@ def _consumer_heartbeat(request: ConsumerGroupHeartbeatRequest) -> _Fields:
 
 def _commit(request: group.OffsetCommitRequest | transaction.TxnOffsetCommitRequest) -> _Fields:
     offsets = {partition_name(partition): offset for partition, offset, _ in request.offsets}
+    attached = attachments((one, epoch, request.metadata.get(one, "")) for one, _, epoch in request.offsets)
+    fields = {"generation": request.generation, "offsets": offsets, **attached}
     if isinstance(request, transaction.TxnOffsetCommitRequest):
-        return {"api": "txn-commit", "generation": request.generation, "offsets": offsets}
-    return _given(api="commit", generation=request.generation, offsets=offsets, retention_us=request.retention_us)
+        return {"api": "txn-commit", **fields}
+    return _given(api="commit", **fields, retention_us=request.retention_us)
 
 
 def _joined(response: group.JoinGroupResponse) -> _Fields:
@@ -161,6 +173,8 @@ _OF_GROUPS: dict[type, Callable[[Any], _Fields]] = {
     ConsumerGroupHeartbeatRequest: _consumer_heartbeat,
     group.OffsetCommitRequest: _commit,
     transaction.TxnOffsetCommitRequest: _commit,
+    group.OffsetDeleteRequest: lambda request: {"api": "delete-offsets"},
+    group.DeleteGroupRequest: lambda request: {"api": "delete-group"},
 }
 _OF_TRANSACTIONS: dict[type, Callable[[Any], _Fields]] = {
     InitProducerIdRequest: lambda request: {"api": "init", "timeout_us": request.transaction_timeout_us},

@@ -8,6 +8,7 @@ from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.kernel.boundary import StateWitness
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
+from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import Record, RecordBatch
 
 LEADER = "leader"
@@ -31,6 +32,7 @@ class ReplicaWitness(StateWitness):
         #: A follower's batches that are not recorded yet, and the log's end before them.
         self._fetched: list[RecordBatch] = []
         self._fetched_from = 0
+        partition.fetch = self._fetch
 
     # --- state ------------------------------------------------------------------------------------------------------
 
@@ -97,6 +99,31 @@ class ReplicaWitness(StateWitness):
 
     # --- messages ---------------------------------------------------------------------------------------------------
 
+    def _fetch(self, request: FetchRequest, count: bool = True) -> FetchResponse:
+        """Run `Partition.fetch`. Record it if that accepts another leader epoch, or counts an old broker epoch."""
+        partition, sender = self._partition, request.replica_id
+        response: FetchResponse = type(partition).fetch(partition, request, count)
+        if response.error is None:
+            if request.current_leader_epoch not in (partition._leader_epoch, -1):
+                self._record_accepted(
+                    "Fetch", sender, "leader_epoch", request.current_leader_epoch, partition.leader_epoch
+                )
+            known = partition._manager.image.brokers.get(sender) if count else None
+            is_stale = known is not None and known.broker_epoch > request.replica_epoch > -1 and not known.fenced
+            if known is not None and is_stale and self._has_counted(request):
+                self._record_accepted("Fetch", sender, "broker_epoch", request.replica_epoch, known.broker_epoch)
+        return response
+
+    def _has_counted(self, request: FetchRequest) -> bool:
+        follower = self._partition.followers.get(request.replica_id)
+        counted = request.replica_epoch, self._node.wall_us
+        return follower is not None and (follower.broker_epoch, follower.last_fetch_us) == counted
+
+    def _record_accepted(self, request: str, sender: int, epoch: str, sent: int, own: int) -> None:
+        """Record `request-accepted`. sender: a broker, or -1 for a client."""
+        value = {"topic_id": self._topic_id, "request": request, "from": sender, f"local_{epoch}": own}
+        self._node.observe("request-accepted", self._name, value, None, **{epoch: sent})
+
     def record_proposal(self, request: AlterPartitionRequest) -> None:
         """Record a request that leaves for the controller, unless it is a retry."""
         isr, pending = [member for member, _ in request.new_isr], self._partition.pending
@@ -158,18 +185,58 @@ class ReplicaWitness(StateWitness):
     def record_truncation(self, old_end_offset: int) -> None:
         """Record that the log has been truncated."""
         partition = self._partition
-        value = {
-            "topic_id": self._topic_id,
-            "end_offset": partition.log.end_offset,
-            "old_end_offset": old_end_offset,
-            "high_watermark": partition.high_watermark,
-        }
-        self._node.observe("log-truncate", self._name, value, leader_epoch=partition.leader_epoch)
+        self._record_log(
+            "log-truncate",
+            end_offset=partition.log.end_offset,
+            old_end_offset=old_end_offset,
+            high_watermark=partition.high_watermark,
+        )
+
+    def record_start(self, start_offset: int, why: str) -> None:
+        """Record the higher start offset that the log is about to store."""
+        partition, now_us = self._partition, self._node.wall_us
+        batches = partition.log.batches_of_both_tiers()
+        ages_us = [now_us - batch.max_timestamp_us for batch in batches if batch.end_offset <= start_offset]
+        self._record_log(
+            "log-start",
+            why=why,
+            log_start_offset=start_offset,
+            end_offset=partition.log.end_offset,
+            high_watermark=partition.high_watermark,
+            age_us=min(ages_us, default=None),
+            kept_bytes=sum(batch.size_bytes for batch in batches if batch.end_offset > start_offset),
+        )
+
+    def record_local_start(self) -> None:
+        """Record that the log has deleted local records above its start."""
+        self._record_log("local-log-start", local_start_offset=self._partition.log.local_start_offset)
+
+    def record_reset(self, old_end_offset: int, segment_id: str | None) -> None:
+        """Record that the log has been emptied. segment_id: the remote segment from which it has its state."""
+        log, leader = self._partition.log, self._partition.leader_id
+        remote = {} if segment_id is None else {"segment": segment_id, "local_start_offset": log.local_start_offset}
+        self._record_log(
+            "log-reset", leader=leader, log_start_offset=log.start_offset, old_end_offset=old_end_offset, **remote
+        )
+
+    def record_compaction(self, end_offset: int, kept: list[RecordBatch]) -> None:
+        """Record that these batches are about to replace those below `end_offset`."""
+        log = self._partition.log
+        removed = sorted(_offsets(log.batches()[: log.batches_below(end_offset)]) - _offsets(kept))
+        value = {"topic_id": self._topic_id, "end_offset": end_offset, "removed": removed}
+        self._node.observe("log-compacted", self._name, value)
+
+    def _record_log(self, f: str, **fields: Any) -> None:
+        value = {"topic_id": self._topic_id, **fields}
+        self._node.observe(f, self._name, value, leader_epoch=self._partition.leader_epoch)
 
     def _record_leader_append(self, batch: RecordBatch) -> None:
+        log = self._partition.log
         value = {"topic_id": self._topic_id, "base_offset": batch.base_offset, **record_names(batch), "role": LEADER}
         if batch.producer_id >= 0:
             value["producer"] = [batch.producer_id, batch.producer_epoch, batch.base_sequence]
+            if batch.base_sequence >= 0 and batch.producer_epoch < (own := log.producers.epoch(batch.producer_id)):
+                self._record_accepted("Produce", -1, "producer_epoch", batch.producer_epoch, own)
         if batch.marker is not None:
             value["marker"] = [batch.marker.outcome, batch.marker.coordinator_epoch]
         elif batch.is_transactional:
@@ -216,6 +283,10 @@ class WitnessedChannel:
         witness = self._partitions[name].witness
         witness.record_proposal(request)
         self._channel.send(request, witness.deliver_answer, callback, *context)
+
+
+def _offsets(batches: list[RecordBatch]) -> set[int]:
+    return {offset for batch in batches for offset in batch.record_offsets}
 
 
 def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:

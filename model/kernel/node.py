@@ -35,7 +35,7 @@ HALT_US = 4_000
 class Node(Process):
     """A process with an id. Subclasses build their in-memory state in `on_start` and drop it in `on_stop`."""
 
-    __slots__ = ("_disk_has_failed", "disk", "handlers", "name", "network", "simulation")
+    __slots__ = ("_disk_has_failed", "disk", "handlers", "name", "network", "send_witnesses", "simulation")
 
     def __init__(self, node_id: int, name: str, simulation: Simulation, network: Network) -> None:
         super().__init__(node_id, simulation.scheduler)
@@ -44,6 +44,8 @@ class Node(Process):
         self.network = network
         self.disk: Disk = simulation.disk(node_id)
         self.handlers: dict[type, Callable[[Any, Reply], None]] = {}
+        #: The type of a request -> what records it, with its destination, as it leaves this process.
+        self.send_witnesses: dict[type, Callable[[int, Any], None]] = {}
         self._disk_has_failed = False
         self.disk.on_failure = self._on_disk_failure
         network.add(self)
@@ -167,6 +169,7 @@ class Node(Process):
         self.backlog.clear()
         self.waiting = deque() if self.message_us else None
         self.handlers.clear()
+        self.send_witnesses.clear()
         self.observe("node-stopped", value={"how": how})
         self.network.node_stopped(self, closes_sockets=how != "power-loss")
         self.disk.drop_stalled_fsyncs()
@@ -217,6 +220,8 @@ class Node(Process):
 
         Requests for one (destination, channel) share an ordered connection, like those of one NetworkClient in Kafka.
         """
+        if type(request) in self.send_witnesses:
+            self.send_witnesses[type(request)](destination, request)
         self.network.request(self, destination, channel, request, timeout_us, callback, context, on_idle_end)
 
     def request_at(

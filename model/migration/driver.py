@@ -42,6 +42,7 @@ from fencepost.model.zk_controller.channel_manager import ControllerChannelManag
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.persistent_paths import create_persistent_paths
+from fencepost.model.zk_controller.witness import record_control_requests
 
 INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, BECOME_CONTROLLER = (
     "INACTIVE",
@@ -96,6 +97,7 @@ class MigrationDriver:
         self._context = HybridContext()
         self._zk = composer(MigrationZk)(node, config, client, self._events, self._context)
         self._metadata = composer(ZooKeeperMetadata)(self._zk)
+        record_control_requests(node)
         channels = composer(ControllerChannelManager)(node, config, _ignore_answer)
         batch = composer(HybridRequestBatch)(node, self._context, channels)
         self._propagator = composer(MigrationPropagator)(self._context, batch, channels)

@@ -18,7 +18,7 @@ from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import SnapshotId, Voter, VoterSet
+from fencepost.model.protocol.raft import Voter, VoterSet
 from fencepost.model.raft.listener import ListenerProgress, RaftListener
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
@@ -136,7 +136,7 @@ class ReplicaCore(Component):
         self._state, self._leader_id, self._voted_id = UNATTACHED, None, None
         self._epoch = max(self._election_file.value.leader_epoch, self.log.last_epoch)
         self._high_watermark: int | None = None
-        self.witness = self.log.witness = RaftWitness(node, self, self._election_file)
+        self.witness = self.log.witness = self.log.snapshots.witness = RaftWitness(node, self, self._election_file)
         self._timer = Deadline(self.thread, self._on_timer)
         self._random = node.simulation.streams(f"raft {node.node_id}")
         self._listeners: list[ListenerProgress] = []
@@ -398,24 +398,9 @@ class ReplicaCore(Component):
             }
             self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
 
-    def _observe_snapshot(self, snapshot_id: SnapshotId) -> None:
-        """Record the content of a stored snapshot, with its voters."""
-        snapshot = self.log.snapshots.get(snapshot_id)
-        if snapshot is not None and self.node.simulation.reports_copies:
-            value = {"what": "snapshot", "offset": snapshot_id.end_offset, "rows": snapshot.rows()}
-            self.node.observe("derived-state", value=value)
-
     def observe_derived_state(self) -> None:
         """Record the log's epoch index and the voter set in use, and what a scan of the log gives for them."""
         rows, source = self.log.index_rows(), self.log.scanned_rows()
         if "voters" in source:
             rows["voters in use"], source["voters in use"] = format_voters(self.voter_set), source["voters"]
         self.node.observe("derived-state", value={"what": "metadata log index", "rows": rows, "source": source})
-
-    def _observe_log_start(self) -> None:
-        earliest = self.log.snapshots.earliest_id
-        value = {
-            "log_start_offset": self.log.start_offset,
-            "earliest_snapshot_end_offset": None if earliest is None else earliest.end_offset,
-        }
-        self.node.observe("raft-log-start", value=value)

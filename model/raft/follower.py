@@ -39,7 +39,6 @@ class FollowerRole(ReplicaCore):
     _leader_unreachable = False
     _download: tuple[SnapshotId, list[Any]] | None = None
     _update_due_us = 0
-    _acknowledged_epoch = -1
 
     # --- the fetch loop -------------------------------------------------------------------------------------------
 
@@ -84,8 +83,6 @@ class FollowerRole(ReplicaCore):
                 config.raft_max_fetch_wait_us,
                 self.own.directory_id,
             )
-            if self.is_voter or self.may_join:
-                self._observe_acknowledgement(request.fetch_offset)
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
         self.node.request(
@@ -98,13 +95,6 @@ class FollowerRole(ReplicaCore):
             destination,
             on_idle_end=on_idle_end,
         )
-
-    def _observe_acknowledgement(self, fetch_offset: int) -> None:
-        """Record what a voter's fetch acknowledges: once in each epoch, and whenever that is not durable."""
-        synced_end_offset = self.log.file.synced_end_offset
-        if fetch_offset > synced_end_offset or self._acknowledged_epoch != self.epoch:
-            self._acknowledged_epoch = self.epoch
-            self.node.observe_promise("fetch offset", fetch_offset, synced_end_offset)
 
     def _on_idle_end(self, answered_us: int) -> None:
         """Restart the fetch timeout from `answered_us`, the time of the idle poll's last response."""
@@ -289,13 +279,8 @@ class FollowerRole(ReplicaCore):
     def _install(self, snapshot: Snapshot) -> None:
         """Replace the whole log with a downloaded snapshot that is now durable."""
         log = self.log
-        old_end_offset = log.end_offset
         log.snapshots.add(snapshot)
         log.start_at_snapshot(snapshot.snapshot_id)
-        self._observe_snapshot(snapshot.snapshot_id)
-        self._observe_log_start()
-        if old_end_offset > log.end_offset:
-            self.witness.record_truncation(old_end_offset)
         self._refresh_voters()
         self.observe_derived_state()
         self._finish_fetch(None)

@@ -188,10 +188,14 @@ class MetadataLog:
         """Drop the whole log and all earlier snapshots, and continue at the end of this snapshot."""
         self.snapshots.delete_before(snapshot_id)
         self.file.reset(snapshot_id.end_offset)
-        self.end_offset = snapshot_id.end_offset
+        old_end_offset, self.end_offset = self.end_offset, snapshot_id.end_offset
         self._epochs.clear()
         self._starts.clear()
         self._load_voters()
+        if self.witness is not None:
+            self.witness.record_start()
+            if old_end_offset > self.end_offset:
+                self.witness.record_truncation(old_end_offset)
 
     def delete_before(self, snapshot_id: SnapshotId) -> bool:
         """Delete the records and snapshots before an existing snapshot. Return False if there is nothing to delete."""
@@ -212,6 +216,8 @@ class MetadataLog:
             if not self.file.entries:
                 self._starts.clear()
                 self._epochs.clear()
+        if self.witness is not None:
+            self.witness.record_start()
 
     # --- recovery -------------------------------------------------------------------------------------------------
 

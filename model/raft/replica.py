@@ -109,7 +109,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             self._fail(f"the log begins at offset {self.log.start_offset}, and no snapshot reaches so far")
             return
         if latest is not None:
-            self._observe_snapshot(latest)
+            self.witness.record_snapshot(latest, None)
             for progress in self._listeners:
                 progress.load(self.log, latest)
         self._observe_voters()
@@ -198,18 +198,9 @@ class RaftReplica(VoterChanges, FollowerRole):
         if snapshot_id in self.log.snapshots or snapshot_id.end_offset < self.log.start_offset:
             self.log.snapshots.discard(snapshot)
             return
-        self.log.snapshots.add(snapshot)
-        value = {
-            "end_offset": snapshot_id.end_offset,
-            "epoch": snapshot_id.epoch,
-            "digest": digest,
-            "log_start_offset": self.log.start_offset,
-        }
-        self.node.observe("raft-snapshot-created", value=value)
-        self._observe_snapshot(snapshot_id)
+        self.log.snapshots.add(snapshot, digest)
         self.node.at_point("raft.snapshot-created")
         if self.delete_old_records(snapshot_id):
-            self._observe_log_start()
             self.observe_derived_state()
 
     def delete_old_records(self, latest: messages.SnapshotId) -> bool:

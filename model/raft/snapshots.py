@@ -32,10 +32,11 @@ class Snapshot:
 class SnapshotStore:
     """The durable snapshots of one replica. `earliest_id` and `latest_id` are None if there is none."""
 
-    __slots__ = ("_disk", "_snapshots", "earliest_id", "latest_id")
+    __slots__ = ("_disk", "_snapshots", "earliest_id", "latest_id", "witness")
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
+        self.witness: Any = None
         self._snapshots: dict[SnapshotId, Snapshot] = {}
         for name in sorted(disk.files):
             if name.startswith(DIRECTORY) and name.endswith(PART):
@@ -61,12 +62,14 @@ class SnapshotStore:
         cell.write(snapshot)
         return cell
 
-    def add(self, snapshot: Snapshot) -> None:
-        """Rename a durable snapshot's file, so that it can be served and loaded."""
+    def add(self, snapshot: Snapshot, digest: str | None = None) -> None:
+        """Rename a durable snapshot's file, so that it can be served and loaded. A downloaded one has no digest."""
         self.discard(snapshot)
         self._disk.cell(file_name(snapshot.snapshot_id), snapshot)
         self._snapshots[snapshot.snapshot_id] = snapshot
         self._update_ids()
+        if self.witness is not None:
+            self.witness.record_snapshot(snapshot.snapshot_id, digest)
 
     def discard(self, snapshot: Snapshot) -> None:
         """Delete the `.part` file."""

@@ -11,7 +11,14 @@ from fencepost.model.kernel.boundary import StateWitness, WatchedReply
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.disk import Cell, LogFile
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.raft import RaftBatch, VoteRequest, VoteResponse, VotersRecord
+from fencepost.model.protocol.raft import (
+    RaftBatch,
+    RaftFetchRequest,
+    SnapshotId,
+    VoteRequest,
+    VoteResponse,
+    VotersRecord,
+)
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 
@@ -24,6 +31,8 @@ class RaftWitness(StateWitness):
         self._epoch = replica.epoch
         self._has_new_role = False
         self._appended: list[RaftBatch] = []
+        self._acknowledged_epoch = -1
+        node.send_witnesses[RaftFetchRequest] = self._record_acknowledgement
 
     def note_assignment(self, name: str) -> None:
         if name == "state":
@@ -78,6 +87,37 @@ class RaftWitness(StateWitness):
         if response.vote_granted:
             self._node.observe_promise("vote", [response.leader_epoch, candidate], self._durable_election())
             self._node.observe("raft-vote-granted", None, {"candidate": candidate}, leader_epoch=response.leader_epoch)
+
+    def _record_acknowledgement(self, destination: int, request: RaftFetchRequest) -> None:
+        """Record what a voter's fetch acknowledges: once in each epoch, and whenever that is not durable."""
+        replica, epoch = self._replica, request.current_leader_epoch
+        if replica.is_voter or replica.may_join:
+            synced_end_offset = replica.log.file.synced_end_offset
+            if request.fetch_offset > synced_end_offset or self._acknowledged_epoch != epoch:
+                self._acknowledged_epoch = epoch
+                self._node.observe_promise("fetch offset", request.fetch_offset, synced_end_offset)
+
+    def record_snapshot(self, snapshot_id: SnapshotId, digest: str | None) -> None:
+        """Record a snapshot that has been stored, with its content. Only one that was created here has a digest."""
+        end_offset, snapshot = snapshot_id.end_offset, self._replica.log.snapshots.get(snapshot_id)
+        if digest is not None:
+            value = {
+                "end_offset": end_offset,
+                "epoch": snapshot_id.epoch,
+                "digest": digest,
+                "log_start_offset": self._replica.log.start_offset,
+            }
+            self._node.observe("raft-snapshot-created", value=value)
+        if self._node.simulation.reports_copies:
+            value = {"what": "snapshot", "offset": end_offset, "rows": snapshot.rows()}
+            self._node.observe("derived-state", value=value)
+
+    def record_start(self) -> None:
+        """Record that the log's start has moved."""
+        log = self._replica.log
+        covered_to = None if log.snapshots.earliest_id is None else log.snapshots.earliest_id.end_offset
+        value = {"log_start_offset": log.start_offset, "earliest_snapshot_end_offset": covered_to}
+        self._node.observe("raft-log-start", value=value)
 
     def record_truncation(self, old_end_offset: int) -> None:
         """Record that the log has been truncated."""

@@ -73,14 +73,7 @@ class ControllerChannelManager:
             channel.in_flight = False
             return
         channel.in_flight = True
-        request = channel.queue[0]
-        self._node.observe(
-            "control-request",
-            value={"request": type(request).__name__.removesuffix("Request"), "to": channel.broker_id},
-            controller_epoch=request.controller_epoch,
-            broker_epoch=request.broker_epoch,
-        )
-        self._node.request(channel.broker_id, CHANNEL, request, self._timeout_us, self._on_answer, channel)
+        self._node.request(channel.broker_id, CHANNEL, channel.queue[0], self._timeout_us, self._on_answer, channel)
 
     def _on_answer(self, response: Any, channel: BrokerChannel) -> None:
         if not channel.open:

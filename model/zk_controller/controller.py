@@ -39,7 +39,6 @@ from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvent
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zk_controller.topic_events import TopicEvents
-from fencepost.model.zk_controller.witness import ZkControllerWitness
 
 #: The znodes that only an active controller watches.
 _WATCHED_WHILE_ACTIVE = (f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
@@ -68,7 +67,6 @@ class ZkController:
         self.failovers = 0
         watch = None if uses_alter_partition(config) else self._on_reassigned_state
         self.parts = parts = ControllerParts(node, config, client, composer, self._on_answer, watch)
-        self._witness = ZkControllerWitness(parts)
         self.brokers = composer(BrokerEvents)(parts)
         self._log_directories = LogDirectoryEvents(parts, self.brokers)
         self._late = composer(LateRequests)()
@@ -138,7 +136,7 @@ class ZkController:
             reply.reject()
         else:
             self.parts.events.put(
-                self._witness.handle_proposal, self.isrs.on_alter_partition, request, reply, failed=failed
+                self.parts.witness.handle_proposal, self.isrs.on_alter_partition, request, reply, failed=failed
             )
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:

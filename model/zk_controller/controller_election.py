@@ -13,7 +13,6 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.event_manager import ControllerMovedError
 from fencepost.model.zk_controller.kafka_zk_client import WatchHandler, ZkOutcome, ignore_results
-from fencepost.model.zk_controller.metadata_records import offset_of
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 
 
@@ -108,9 +107,7 @@ class ControllerElection:
     def _win(self, epoch: int, stat: zk.Stat) -> None:
         parts = self._parts
         parts.context.epoch, parts.context.epoch_zk_version = epoch, stat.version
-        parts.active_controller_id = parts.node.node_id
-        value = {"next_offset": offset_of(stat.mzxid + 1), "epoch_start_offset": offset_of(stat.mzxid)}
-        parts.node.observe("controller-claimed", value=value, controller_epoch=epoch)
+        parts.election_zxid, parts.active_controller_id = stat.mzxid, parts.node.node_id
         parts.node.at_point("controller.claimed")
         if self.must_give_up_failed_failover():
             parts.events.if_expired(self._move_controller)

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.boundary import witnessed
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.leader_election import LeaderElection
@@ -19,6 +20,7 @@ from fencepost.model.zk_controller.reassignment import PartitionReassignment
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
 from fencepost.model.zk_controller.topic_deletion import TopicDeletionManager
+from fencepost.model.zk_controller.witness import ZkControllerWitness
 
 #: The value of `active_controller_id` while no active controller is known.
 NO_CONTROLLER = -1
@@ -28,7 +30,10 @@ class ControllerParts:
     """The components that the controller's events use.
 
     active_controller_id: the active controller that this process last read, or its own id once it has won.
+    election_zxid: the transaction with which it last won.
     """
+
+    active_controller_id: int = witnessed("active_controller_id")
 
     def __init__(
         self,
@@ -42,9 +47,10 @@ class ControllerParts:
         self.node = node
         self.config = config
         self.client = client
-        self.active_controller_id = NO_CONTROLLER
         self.context = ControllerContext()
         self.events = ControllerEventManager(node)
+        self.witness = ZkControllerWitness(node, self)
+        self.election_zxid, self.active_controller_id = -1, NO_CONTROLLER
         self.zk = composer(ControllerZk)(node, config, client, self.events, self.context)
         self.channels = composer(ControllerChannelManager)(node, config, on_answer)
         self.batch = composer(ControllerBrokerRequestBatch)(node, self.context, self.channels)

@@ -1,31 +1,58 @@
-"""The evidence about a ZooKeeper-mode controller's memory: when it has resigned, and what it knew at a proposal.
+"""The evidence about a ZooKeeper-mode controller: when it is active, what it sends, and what it knew at a proposal.
 
-What it has written is recorded when ZooKeeper commits it, and its requests and responses are recorded in the transport.
+What it has written is recorded when ZooKeeper commits it. The transport records the requests that it gets.
 """
 
 from collections.abc import Callable
 from functools import partial
+from typing import Any
 
 from fencepost.model.controller.witness import Known, record_proposal
-from fencepost.model.kernel.boundary import WatchedReply
+from fencepost.model.kernel.boundary import StateWitness, WatchedReply
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
+from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest
 from fencepost.model.zk_controller.context import topic_of
-from fencepost.model.zk_controller.parts import ControllerParts
+from fencepost.model.zk_controller.metadata_records import offset_of
 
 
-class ZkControllerWitness:
-    """Looks at the controller's state after each step of its thread."""
+def record_control_requests(node: Node) -> None:
+    """Have each request recorded that this process sends to a ZooKeeper-mode broker as its controller."""
+    kinds = LeaderAndIsrRequest, UpdateMetadataRequest, StopReplicaRequest
+    node.send_witnesses.update(dict.fromkeys(kinds, partial(_record_control_request, node)))
 
-    def __init__(self, parts: ControllerParts) -> None:
+
+def _record_control_request(node: Node, broker: int, request: Any) -> None:
+    value = {"request": type(request).__name__.removesuffix("Request"), "to": broker}
+    node.observe(
+        "control-request", None, value, controller_epoch=request.controller_epoch, broker_epoch=request.broker_epoch
+    )
+
+
+class ZkControllerWitness(StateWitness):
+    """Looks at the `ControllerParts` when the active controller changes, and after each step of the thread."""
+
+    def __init__(self, node: Node, parts: Any) -> None:
+        super().__init__(node)
         self._parts = parts
         #: The controller epoch from which it has not resigned yet, or 0.
         self._epoch = 0
         parts.events.after_step = self._record_resignation
+        self._claimed_zxid = -1
+        record_control_requests(node)
+
+    def record(self) -> None:
+        parts, zxid = self._parts, self._parts.election_zxid
+        if parts.is_active and parts.context.epoch and (zxid != self._claimed_zxid or not self._epoch):
+            self._epoch, self._claimed_zxid = parts.context.epoch, zxid
+            value = {"next_offset": offset_of(zxid + 1), "epoch_start_offset": offset_of(zxid)}
+            self._node.observe("controller-claimed", value=value, controller_epoch=self._epoch)
 
     def _record_resignation(self) -> None:
         """A controller has resigned when it has dropped its epoch, and no longer considers itself active."""
         parts = self._parts
+        self.catch_up()
         if parts.context.epoch:
             self._epoch = parts.context.epoch
         elif self._epoch and not parts.is_active:

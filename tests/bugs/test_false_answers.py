@@ -8,7 +8,7 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 import pytest
-from false_answers import FORGETS, REFUSES, REQUESTS, Liar
+from false_answers import FORGETS, REQUESTS, Liar
 
 from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.histories.workload import Op
@@ -53,8 +53,7 @@ def true_answers(name: str, mode: str, has_pause: bool) -> dict[str, Any]:
 def time_out(cluster: Any, cell: Cell) -> None:
     """Let the request's client give up. If it has none, or only that client could notice the lie, another one does."""
     client = cluster.clients[0]
-    is_only_witness = cell.lie == FORGETS or (cell.lie == REFUSES and "Delete" in cell.request)
-    if client._open is None or is_only_witness:
+    if client._open is None or cell.lie == FORGETS:
         client = cluster.clients[1]
         client.do(Op("alter-config", at_us=0, key="orders", name="segment.ms", value="900000"))
         client.begin_next()

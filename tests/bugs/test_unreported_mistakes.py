@@ -80,6 +80,41 @@ CASES = {
         ),
         RunSpec(1, duration_us=3_000_000, faults=[]),
     ),
+    **{
+        f"commit with another {what}": (
+            "CommitAppendedAsSent",
+            Edit("broker.groups.offsets:GroupOffsets.commit_records", stored, other),
+            RunSpec(1, duration_us=3_000_000, faults=[]),
+        )
+        for what, stored, other in (
+            ("leader epoch", "leader_epoch,", "-1,"),
+            ("metadata", "request.metadata.get(partition, '')", "'x'"),
+        )
+    },
+    "tombstone beside a commit": (
+        "DeletionRequested",
+        Edit(
+            "broker.groups.offsets:GroupOffsets._append_commit",
+            "",
+            "self.append(shard, [(key, None) for key, _ in self.commit_records(request)])",
+        ),
+        spec_of("kraft"),
+    ),
+    "follower deletes its records": (
+        "OnlyExpiredPrefixDeleted",
+        Edit("broker.partition_log:PartitionLog.append_as_follower", "", "self.log.set_start(self.high_watermark)"),
+        RunSpec(1, duration_us=3_000_000, faults=[]),
+    ),
+    "control request outside the channel": (
+        "SingleControllerPerEpoch",
+        Edit(
+            "zk_controller.channel_manager:ControllerChannelManager.send",
+            "",
+            "from dataclasses import replace\n"
+            "self._node.request(broker_id, 'own', replace(request, controller_epoch=0), 1000, lambda _: None)",
+        ),
+        spec_of("zk"),
+    ),
     "no resignation": (
         "DeposedControllerResigns",
         returns("zk_controller.controller:ZkController._resign", None),

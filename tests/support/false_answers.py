@@ -182,10 +182,7 @@ class Liar:
 
         def to_node(node: Node, message: Any, reply: Reply) -> None:
             self._now_us = node.now_us
-            if isinstance(message, group.OffsetDeleteRequest | group.DeleteGroupRequest):
-                self._handle(partial(deliver, node), message, reply)
-            else:
-                deliver(node, message, reply)
+            deliver(node, message, reply)
 
         def to_coordinator(owner: Any, handler: Any, *rest: Any) -> None:
             for_group(owner, partial(self._handle, handler), *rest)

@@ -8,6 +8,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import KeyValue
+from fencepost.model.broker.recorded_requests import RequestRecorder
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
@@ -215,7 +216,8 @@ class GroupBroker(Node):
 
     def heartbeat(self, member_id: str, generation: int, instance: str | None = None) -> Answer:
         answer = Answer()
-        self.coordinator.handle_heartbeat(GroupHeartbeatRequest("g", member_id, instance, generation), answer)
+        request = GroupHeartbeatRequest("g", member_id, instance, generation)
+        RequestRecorder(self, self.coordinator)._for_group(self.coordinator.handle_heartbeat, request, answer)
         return answer
 
     def leave(self, member_id: str, instance: str | None = None) -> Answer:

@@ -58,7 +58,7 @@ class ConsumerRequests(ExchangeChecker):
 
     @handles()
     def _on_request(self, request: ev.GroupRequest) -> None:
-        if (group := self._groups.get((request.node, request.key))) is not None:
+        if not request.is_deletion and (group := self._groups.get((request.node, request.key))) is not None:
             self._around[request.index] = group, group
         if request.regex:
             self._with_regex[request.key, request.instance or request.member] = request.index

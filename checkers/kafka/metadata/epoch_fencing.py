@@ -111,11 +111,11 @@ class EpochFencing(BaseChecker):
         claim = self._last_of_sender(event, ev.ControllerClaimed)
         self.report(
             EPOCH_FENCING,
-            f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)}{about} from node "
-            f"{event.from_} {problem}",
+            f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)}{about} from "
+            f"{'a client' if event.from_ == -1 else f'node {event.from_}'} {problem}",
             event,
             [shown.index for shown in (claim, *evidence) if shown is not None],
-            details=Details(nodes=() if event.from_ is None else (event.from_,)),
+            details=Details(nodes=() if event.from_ in (None, -1) else (event.from_,)),
         )
 
 

@@ -5,8 +5,8 @@ partition whose offset has expired. `state.exchanges` has the requests: those st
 an event, and the one that was just `answered`.
 
 *CommitAppendedAsSent.* Example: a coordinator drops the member id of a transaction's commit, and so accepts it from a
-member that it has removed. The offsets are those of the records in its log. Each such record needs a request
-that is waiting, and that does not get a definite refusal.
+member that it has removed. The offsets, with their leader epochs and metadata, are those of the records in its log.
+Each such record needs a request that is waiting, and that does not get a definite refusal.
 
 *OffsetKeptForRetention.* The retention counts from the commit, or from when a classic group became empty. A commit may
 have its own. Example: a new coordinator forgets when the group became empty, and counts from its last commit.
@@ -213,9 +213,12 @@ class CommitRequests(ExchangeChecker):
 
 def _asks_for(request: ev.GroupRequest, append: ev.OffsetsAccepted) -> bool:
     is_same = (request.member, request.generation) == (append.member, append.generation)
+    is_same &= all(request.attached.get(name) == append.attached.get(name) for name in append.offsets)
     return is_same and append.offsets.items() <= (request.offsets or {}).items()
 
 
 def _words(commit: ev.GroupRequest | ev.OffsetsAccepted) -> str:
     member = commit.member or "no member"
-    return f"the commit of {dict(commit.offsets or {})} by {member} in generation {commit.generation}"
+    epochs = {name: epoch for name, (epoch, _) in commit.attached.items() if epoch >= 0}
+    offsets = f"{dict(commit.offsets or {})} with {f'the leader epochs {epochs}' if epochs else 'no leader epoch'}"
+    return f"the commit of {offsets} by {member} in generation {commit.generation}"

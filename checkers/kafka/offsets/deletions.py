@@ -34,6 +34,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.commits import entry_at
+from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
 from fencepost.checkers.kafka.registers.rules import REQUESTED
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
@@ -134,6 +135,8 @@ class OffsetDeletions(BaseChecker):
         self._unanswered: dict[str, list[tuple[OffsetOperation, int]]] = {}
         #: Each tombstone that only open requests explain, with the processes of those that have not failed.
         self._unconfirmed: list[tuple[ev.OffsetDeleted, set[int]]] = []
+        #: The index of an open attempt at a coordinator -> a tombstone that its handler has written.
+        self._written: dict[int, ev.OffsetDeleted] = {}
         self._late_tombstones = LateEffects()
         #: (partition of __consumer_offsets, coordinator epoch) -> the index of its last load
         self._loads: dict[tuple[str, int], int] = {}
@@ -182,6 +185,9 @@ class OffsetDeletions(BaseChecker):
     def _is_requested(self, event: ev.OffsetDeleted) -> bool:
         if event.why == "topic":
             return self._may_follow_deletion(event)
+        request = self.state.exchanges.handled_at(ev.GroupRequest, event)
+        if request is not None and request.is_deletion:
+            self._written[request.index] = event
         if processes := {one.process for one in self._requests.get(event.key, ()) if deletes(one, event.of)}:
             self._unconfirmed.append((event, processes))
             return True
@@ -201,6 +207,18 @@ class OffsetDeletions(BaseChecker):
                 )
                 self.report(REQUESTED, message, answer, (tombstone.index,))
         self._unconfirmed = [one for one in self._unconfirmed if one[1]]
+
+    @handles()
+    def _check_response(self, response: ev.GroupResponse) -> None:
+        """Report the tombstone of a refused attempt, even if the refusal never reaches its client."""
+        request = self.state.exchanges.answered
+        tombstone = self._written.pop(request.index, None)
+        if tombstone is not None and is_definite_refusal(response):
+            message = (
+                f"At {seconds(response.time_us)} coordinator {response.node} refused the {request.api} of group "
+                f"{response.key} with {response.error}, but had written its tombstone"
+            )
+            self.report(REQUESTED, message, response, (tombstone.index,))
 
     def _is_late_effect(self, event: ev.OffsetDeleted) -> bool:
         ended = self._unanswered.get(event.key, ())

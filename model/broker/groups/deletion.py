@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic_state import DEAD, EMPTY, Group
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
+from fencepost.model.broker.groups.offset_witness import Removal
 from fencepost.model.broker.groups.offsets import AnyKey
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey
@@ -65,9 +66,8 @@ class GroupDeletion(OffsetExpiry):
             return None
         return shard, shard.group(group_id)
 
-    def _delete(self, shard: GroupPartition, keys: Sequence[AnyKey], why: str, reply: Reply) -> Write:
-        write = self.append_tombstones(shard, keys)
-        self.observe_deletion(shard, keys, write, why)
+    def _delete(self, shard: GroupPartition, keys: Sequence[AnyKey], why: Removal, reply: Reply) -> Write:
+        write = self.append_tombstones(shard, keys, why)
         write.then(self._answer_deletion, shard.index, shard.epoch, write, reply)
         return write
 

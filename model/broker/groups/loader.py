@@ -20,7 +20,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
 from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
 from fencepost.model.broker.groups.consumer_records import ConsumerKey
-from fencepost.model.broker.groups.offset_witness import WitnessedLog
+from fencepost.model.broker.groups.offset_witness import Removal, WitnessedLog
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
 from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -209,9 +209,13 @@ class GroupLoader(Component):
     # --- appending ------------------------------------------------------------------------------------------------
 
     def append(
-        self, shard: GroupPartition, records: list[KeyValue], transaction: TransactionalWrite | None = None
+        self,
+        shard: GroupPartition,
+        records: list[KeyValue],
+        transaction: TransactionalWrite | None = None,
+        why: Removal = "offsets",
     ) -> Write:
-        """Append with acks=all in the coordinator's epoch; offsets take effect at once."""
+        """Append with acks=all in the coordinator's epoch; offsets take effect at once. why: of its tombstones."""
         write = Write()
         write.base_offset = self._log.append_records(
             OFFSETS_TOPIC,
@@ -223,6 +227,7 @@ class GroupLoader(Component):
             shard,
             write,
             transaction=transaction,
+            why=why,
         )
         if not write.refused:
             write.end_offset = shard.end_offset = write.base_offset + len(records)

@@ -7,13 +7,11 @@ is used. A commit with a retention of its own expires when that has passed and t
 Not modelled: deleting an empty group with its last offset, which would restart its generations.
 """
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic_state import EMPTY, STABLE
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.offsets import GroupOffsets
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
-from fencepost.model.protocol.group import partition_name
 
 
 class OffsetExpiry(GroupOffsets):
@@ -40,15 +38,8 @@ class OffsetExpiry(GroupOffsets):
             return
         self._expire_later(shard)
         expired = [OffsetKey(*place) for place in shard.latest if self._has_expired(shard, OffsetKey(*place))]
-        if not expired or (write := self.append_tombstones(shard, expired)).refused:
-            return
-        for record_offset, key in enumerate(expired, write.base_offset):
-            value = {
-                "of": partition_name(key.partition),
-                "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-                "record_offset": record_offset,
-            }
-            self._node.observe("offset-expired", key=key.group, value=value, coordinator_epoch=shard.epoch)
+        if expired:
+            self.append_tombstones(shard, expired, "expiry")
 
     def _has_expired(self, shard: GroupPartition, key: OffsetKey) -> bool:
         commit = shard.latest[key]

@@ -13,11 +13,12 @@ Not modelled: offset.metadata.max.bytes.
 from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, observe_unfenced
+from fencepost.model.broker.groups.classic_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer_records import GROUP, ConsumerKey
+from fencepost.model.broker.groups.consumer_records import ConsumerKey
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.loader import GroupLoader
+from fencepost.model.broker.groups.offset_witness import Removal
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, Offsets, WaitingFetch, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
@@ -30,7 +31,6 @@ from fencepost.model.protocol.group import (
     OffsetFetchRequest,
     OffsetFetchResponse,
     TopicPartition,
-    partition_name,
 )
 
 AnyKey = OffsetKey | GroupKey | ConsumerKey
@@ -104,8 +104,6 @@ class GroupOffsets(GroupLoader):
         self, shard: GroupPartition, group: AnyGroup | None, request: OffsetCommitRequest, reply: Reply, error: str
     ) -> None:
         self.observe_refusal(shard, group, request, error)
-        if isinstance(group, Group):
-            observe_unfenced(self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
         reply.send(OffsetCommitResponse(error, shard.epoch))
 
     def observe_refusal(
@@ -248,31 +246,12 @@ class GroupOffsets(GroupLoader):
         for shard in list(self._shards.values()):
             keys = [key for key in shard.offset_keys() if key.partition[0] == topic]
             if shard.loaded and keys:
-                self.observe_deletion(shard, keys, self.append_tombstones(shard, keys), "topic")
+                self.append_tombstones(shard, keys, "topic")
 
-    def append_tombstones(self, shard: GroupPartition, keys: Sequence[AnyKey]) -> Write:
+    def append_tombstones(self, shard: GroupPartition, keys: Sequence[AnyKey], why: Removal = "offsets") -> Write:
         """Append a tombstone for each key. Offsets are deleted at once; the caller deletes a group."""
         tombstones: list[KeyValue] = [(key, None) for key in keys]
-        write = self.append(shard, tombstones)
+        write = self.append(shard, tombstones, why=why)
         if not write.refused:
             self._take_offsets(shard, write, tombstones)
         return write
-
-    def observe_deletion(self, shard: GroupPartition, keys: Sequence[AnyKey], write: Write, why: str) -> None:
-        """Record the tombstone of each offset and group in the write, with its error if the log refused it."""
-        for index, key in enumerate(keys):
-            if isinstance(key, ConsumerKey) and key.table != GROUP:
-                continue
-            value = {
-                "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None,
-                "why": why,
-                "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-                "record_offset": -1 if write.refused else write.base_offset + index,
-            }
-            self._node.observe(
-                "offset-deleted",
-                key=key.group,
-                value=value,
-                error=write.error if write.refused else None,
-                coordinator_epoch=shard.epoch,
-            )

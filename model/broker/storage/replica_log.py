@@ -12,7 +12,7 @@ and the batches below it no longer count for the size of their segment.
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.producer_state import ProducerState
@@ -23,6 +23,14 @@ from fencepost.model.protocol.data import FetchRequest
 from fencepost.model.protocol.records import RecordBatch
 
 UNDEFINED = (-1, -1)
+
+
+class RemotePart(NamedTuple):
+    """What a remote segment tells of the log below the local start. batches: those whose producers it knows."""
+
+    segment_id: str
+    start_offset: int
+    batches: Sequence[RecordBatch]
 
 
 class ReplicaLog:
@@ -214,18 +222,25 @@ class ReplicaLog:
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
         """Replace the batches below `end_offset` with their compacted form. The producers stay as they are."""
+        if self.witness is not None:
+            self.witness.record_compaction(end_offset, batches)
         producers = self.producers
         self._file.replace_start(end_offset, batches)
         self._replay()
         self.producers, self.compacted_end = producers, end_offset
 
-    def delete_before(self, start_offset: int) -> None:
-        """Raise the log start offset. Producers and transactions outlive their records (KAFKA-7190)."""
-        self.delete_local_before(start_offset)
-        self.set_start(start_offset)
+    def delete_before(self, start_offset: int, why: str = "request") -> None:
+        """Raise the log start offset. Producers and transactions outlive their records (KAFKA-7190).
 
-    def set_start(self, start_offset: int) -> None:
-        """Store a log start offset, which must not be above the local start."""
+        why: as in the observation `log-start`. The checkers verify it.
+        """
+        self.set_start(start_offset, why)
+        self.delete_local_before(start_offset)
+
+    def set_start(self, start_offset: int, why: str = "request") -> None:
+        """Store a log start offset, without deleting the local records below it."""
+        if self.witness is not None and start_offset > self.start_offset:
+            self.witness.record_start(start_offset, why)
         self.start_offset = self._file.log_start_offset = start_offset
         self.fetch_request = None
 
@@ -235,18 +250,21 @@ class ReplicaLog:
             self._file.delete_before(offset)
             self.local_start_offset = offset
             self._measure_active_segment()
+            if self.witness is not None and offset > self.start_offset:
+                self.witness.record_local_start()
 
-    def reset(self, start_offset: int, epochs: Sequence[tuple[int, int]], earlier: Sequence[RecordBatch] = ()) -> None:
-        """Empty the log, and restart it at `start_offset`.
-
-        epochs: those that began below it.
-        earlier: the batches whose producers it knows from then on.
-        """
-        self._file.reset(start_offset)
-        self._file.deleted += earlier
+    def reset(self, offset: int, epochs: Sequence[tuple[int, int]], remote: RemotePart | None = None) -> None:
+        """Empty the local log, and restart it at `offset`. epochs: those that began below it."""
+        old_end_offset = self.end_offset
+        self._file.reset(offset)
+        if remote is not None:
+            self._file.deleted += remote.batches
+            self._file.log_start_offset = remote.start_offset
         self._replay()
         self.epochs = list(epochs)
         self._write_checkpoint()
+        if self.witness is not None:
+            self.witness.record_reset(old_end_offset, remote and remote.segment_id)
 
     def delete(self) -> None:
         """Remove the log from the disk."""

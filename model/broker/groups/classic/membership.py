@@ -20,7 +20,6 @@ from fencepost.model.broker.groups.classic_state import (
     Group,
     Member,
     elect_protocol,
-    observe_unfenced,
 )
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
@@ -58,14 +57,12 @@ class GroupMembership(GroupRebalance):
                 return errors.FENCED_INSTANCE_ID
         return None if member_id in group.members else errors.UNKNOWN_MEMBER_ID
 
-    def _refusal(self, group: Group, request: str, member_id: str, instance_id: str | None, reply: Reply) -> str | None:
+    def _refusal(self, group: Group, member_id: str, instance_id: str | None) -> str | None:
         """Return the error for a request whose sender is not a current member, or None.
 
         If a known bug lets an unknown member pass, it is UNKNOWN_SERVER_ERROR, because Kafka's handler would throw.
         """
         error = self.member_error(group, member_id, instance_id)
-        if instance_id is not None:
-            observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)
         return errors.UNKNOWN_SERVER_ERROR if error is None and member_id not in group.members else error
 
     @fencing_check
@@ -128,7 +125,7 @@ class GroupMembership(GroupRebalance):
         self._await_join(shard, group, member, reply)
 
     def _join_again(self, shard: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
-        error = self._refusal(group, "JoinGroup", request.member_id, request.instance_id, reply)
+        error = self._refusal(group, request.member_id, request.instance_id)
         if error is not None:
             reply.send(JoinGroupResponse(error))
             return
@@ -231,13 +228,12 @@ class GroupMembership(GroupRebalance):
     def sync(self, shard: GroupPartition, request: SyncGroupRequest, reply: Reply) -> None:
         """Handle SyncGroup. The leader sends the assignment; the other members wait for it."""
         group = shard.groups.get(request.group)
-        error = self._sync_error(group, request, reply)
+        error = self._sync_error(group, request)
         if error is not None or group is None:
             reply.send(SyncGroupResponse(error))
             return
         member = group.members[request.member_id]
         self.begin_session(shard, group, member)
-        self._observe_other_generation(shard, group, "SyncGroup", request.generation, reply)
         if group.state == STABLE:
             reply.send(self.sync_response(group, member))
             return
@@ -251,12 +247,12 @@ class GroupMembership(GroupRebalance):
                 group.persisted(dict(request.assignments), dict(request.opaque_assignments), request.has_user_data),
             )
 
-    def _sync_error(self, group: Group | None, request: SyncGroupRequest, reply: Reply) -> str | None:
+    def _sync_error(self, group: Group | None, request: SyncGroupRequest) -> str | None:
         if group is None:
             return errors.UNKNOWN_MEMBER_ID
         if group.state == DEAD:
             return errors.COORDINATOR_NOT_AVAILABLE
-        error = self._refusal(group, "SyncGroup", request.member_id, request.instance_id, reply)
+        error = self._refusal(group, request.member_id, request.instance_id)
         if error is not None:
             return error
         if self.is_other_generation(group, request.generation):
@@ -274,12 +270,11 @@ class GroupMembership(GroupRebalance):
         group = shard.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
         if group is not None and group.state != EMPTY:
-            error = self._refusal(group, "Heartbeat", request.member_id, request.instance_id, reply)
+            error = self._refusal(group, request.member_id, request.instance_id)
             if error is None and self.is_other_generation(group, request.generation):
                 error = errors.ILLEGAL_GENERATION
             if error is None:
                 self.begin_session(shard, group, group.members[request.member_id])
-                self._observe_other_generation(shard, group, "Heartbeat", request.generation, reply)
                 error = errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
             if error in (None, errors.REBALANCE_IN_PROGRESS):
                 group.members[request.member_id].heard_us = self._node.now_us
@@ -296,21 +291,7 @@ class GroupMembership(GroupRebalance):
             member_id, instance_id = request.member_id, request.instance_id
             if member_id == "" and instance_id is not None:
                 member_id = group.static_members.get(instance_id, "")
-            error = self._refusal(group, "LeaveGroup", member_id, instance_id, reply)
+            error = self._refusal(group, member_id, instance_id)
             if error is None:
                 self.remove_member(shard, group, group.members[member_id], "left")
         reply.send(GroupResponse(error))
-
-    def _observe_other_generation(
-        self, shard: GroupPartition, group: Group, request: str, generation: int, reply: Reply
-    ) -> None:
-        """Record it if a request with a wrong generation was accepted."""
-        if generation != group.generation:
-            value = {"request": request, "from": reply.peer, "local_generation": group.generation}
-            self._node.observe(
-                "request-accepted",
-                key=group.group_id,
-                value=value,
-                generation=generation,
-                coordinator_epoch=shard.epoch,
-            )
