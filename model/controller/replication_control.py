@@ -71,8 +71,8 @@ class ReplicationControl(Component):
         return sorted(key for key, partition in self._image.partitions.items() if partition.leader == NO_LEADER)
 
     def has_leaderships(self, broker_id: int) -> bool:
-        """Return whether the broker leads any partition."""
-        return any(partition.leader == broker_id for partition in self._image.partitions.values())
+        """Return whether the broker leads any partition. Kafka looks only at those whose ISR has it."""
+        return any(one.leader == broker_id and broker_id in one.isr for one in self._image.partitions.values())
 
     # --- partition changes caused by a broker's state ---------------------------------------------------------------
 
@@ -382,8 +382,9 @@ class ReplicationControl(Component):
 
     def _online(self, brokers: frozenset[int], key: PartitionKey) -> frozenset[int]:
         """Return the brokers whose replica of the partition is not in a failed log directory (LeaderAcceptor)."""
-        offline = self._image.offline_replicas
-        return brokers - {broker for broker, keys in offline.items() if key in keys} if offline else brokers
+        if not (offline := self._image.offline_replicas):
+            return brokers
+        return brokers - {broker for broker in self._image.partitions[key].replicas if key in offline.get(broker, ())}
 
     def _active_brokers(self) -> frozenset[int]:
         return frozenset(broker_id for broker_id, broker in self._image.brokers.items() if broker.active)

@@ -127,6 +127,34 @@ def test_a_fault_and_a_difference_after_a_snapshot_are_findings(monkeypatch: pyt
 
 
 @needs_java
+def test_a_leader_outside_its_isr_shuts_down_at_once() -> None:
+    sequence = DecisionSequence(NEWEST, Counter())
+    sequence.bootstrap(lacks_elr=False, has_directories=True, replicas=[2, 4], minimum="2")
+    sequence.allow_unclean_elections("", "true")
+    sequence.reassign(0, [4, 1, 2])
+    sequence.expire([1], is_unnoticed=False)
+    sequence.expire([1, 2, 3, 4], is_unnoticed=False)
+    sequence.reassign(0, [3])
+    sequence.cancel(0)
+    sequence.fail_directory(1, 0, stop=False)
+    assert (1, ()) in [(one.leader, one.isr) for one in sequence._image.partitions.values()]
+    sequence.heartbeat(1, epoch=0, lag=0, fence=False, stop=True, late=False)
+    assert sequence._image.brokers[1].fenced
+
+
+@needs_java
+def test_a_failed_directory_does_not_count_for_a_removed_replica() -> None:
+    sequence = DecisionSequence(NEWEST, Counter())
+    sequence.bootstrap(lacks_elr=False, has_directories=True, replicas=[4, 2, 1], minimum="2")
+    sequence.fail_directory(4, 1, stop=False)
+    sequence.change_isr(1, [4])
+    sequence.reassign(1, [2])
+    sequence.unregister(2)
+    sequence.reassign(1, [4])  # refused because of ELR-REMOVED-REPLICA
+    assert (2,) in [one.replicas for one in sequence._image.partitions.values()]
+
+
+@needs_java
 def test_a_placement_that_kafka_could_not_choose_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(TopicControl, "_stripe", lambda *_: [(1, 2)])  # broker 2 is fenced, and others are not
     with pytest.raises(AssertionError, match="create-topic"):
