@@ -119,6 +119,15 @@ class Header(_TypedObject):
     waived_rules: Sequence[str] = ()
     #: For each of their faults, the positions in the schedule of the parts of each occurrence.
     plugin_faults: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
+    #: The names and digests of the builds of Kafka whose classes made the controller's decisions.
+    kafka_code: Mapping[str, Any] | None = None
+    #: How many decisions they made, and in how many a patch differed from its baseline. None without a patch.
+    kafka_decisions: int = 0
+    different_decisions: int | None = None
+    #: Whether each server class that the patch changes has run, apart from the excluded ones.
+    changed_classes: Mapping[str, bool] = _NOTHING
+    #: The first different decision, the exceptions, and the rules that the patch broke and fixed.
+    kafka_findings: Mapping[str, Any] | None = None
     #: The rules that the run breaks only with a flaw that no real server has shown, as an extra run has found.
     doubted_rules: Sequence[str] = ()
     #: Whether an extra run has confirmed the known flaw that violations name. None if there was no such run.

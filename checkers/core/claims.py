@@ -39,6 +39,8 @@ class ClaimKind(StrEnum):
     USER_RULE = "user-rule"
     #: A plugin's change has made a difference, or a plugin's fault was injected.
     CHANGE = "change"
+    #: A patch of Kafka's code has decided differently or, with a subject, this changed class has run.
+    PATCH = "patch"
     PLUGIN_FAULT = "plugin-fault"
     FAULT = "fault"
     COMPLETE_RUN = "complete-run"
@@ -46,7 +48,13 @@ class ClaimKind(StrEnum):
     @property
     def is_guarantee(self) -> bool:
         """Whether the claim is about the system under test. The other kinds say that the test itself was sound."""
-        return self not in (ClaimKind.CHANGE, ClaimKind.PLUGIN_FAULT, ClaimKind.FAULT, ClaimKind.COMPLETE_RUN)
+        return self not in (
+            ClaimKind.CHANGE,
+            ClaimKind.PATCH,
+            ClaimKind.PLUGIN_FAULT,
+            ClaimKind.FAULT,
+            ClaimKind.COMPLETE_RUN,
+        )
 
     @property
     def words(self) -> str:

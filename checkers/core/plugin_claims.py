@@ -3,6 +3,7 @@
 A rare decision is reached in few runs. So a run of a series waives these claims, and the series as a whole must settle
 them. A change has a claim for each of its methods, which counts the answers that differed from Kafka's. If no answer
 did but the history does, it has one more claim, under its own name. It was tested if one of its claims has held.
+A patch of Kafka's code has one claim for its decisions, and one for each class that it changes.
 """
 
 from collections import Counter
@@ -16,6 +17,8 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
 
 _NOT_CALLED, _NO_DIFFERENCE = "not-called", "no-difference"
+PATCH_WORDS = "the patch"
+_NAMED_CLASSES = 8
 #: The reason under which the policy tolerates a finding of a waived rule.
 WAIVED = "waived-by-plugin"
 
@@ -25,14 +28,14 @@ def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
 
     injected: the positions in the schedule of the faults that were injected.
     """
-    claims = _change_claims(header)
+    claims = _change_claims(header) + _patch_claims(header)
     for name, occurrences in header.plugin_faults.items():
         whole = [parts for parts in occurrences if all(part in injected for part in parts)]
         claims.append(Claim(ClaimKind.PLUGIN_FAULT, name, confirmed=len(whole)))
     for claim in claims:
         if not claim.confirmed:
             of_change = _NO_DIFFERENCE if claim.counts[Count.CALLS] else _NOT_CALLED
-            claim.waive(of_change if claim.kind == ClaimKind.CHANGE else NOT_INJECTED)
+            claim.waive(NOT_INJECTED if claim.kind == ClaimKind.PLUGIN_FAULT else of_change)
     if not header.is_one_of_many:
         leave_untested_open(claims)
     gaps = [Gap(GapKind(kind), message) for kind, message in header.plugin_gaps]
@@ -50,15 +53,39 @@ def _change_claims(header: Header) -> list[Claim]:
     return claims + [Claim(ClaimKind.CHANGE, change, confirmed=1) for change in header.history_changed_by]
 
 
+def _patch_claims(header: Header) -> list[Claim]:
+    if header.different_decisions is None:
+        return []
+    calls = Counter({Count.CALLS: header.kafka_decisions})
+    classes = [Claim(ClaimKind.PATCH, name, confirmed=int(has_run)) for name, has_run in header.changed_classes.items()]
+    return [Claim(ClaimKind.PATCH, confirmed=header.different_decisions, counts=calls), *classes]
+
+
+def _idle_classes(claims: Collection[Claim]) -> Gap:
+    names = [
+        claim.subject for claim in claims if claim.kind == ClaimKind.PATCH and claim.subject and not claim.confirmed
+    ]
+    more = f" and {len(names) - _NAMED_CLASSES:,} more (see --json)" if len(names) > _NAMED_CLASSES else ""
+    return Gap(
+        GapKind.NOT_CHECKED,
+        f"the patch changes {', '.join(names[:_NAMED_CLASSES])}{more}, which never ran; "
+        "test that code in another way, and name it in --exclude-class",
+    )
+
+
 def plugin_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
     """Return for each change and each fault of a plugin why it was not tested, or None if it was."""
     gaps: dict[str, Gap | None] = {}
+    idle_classes = _idle_classes(claims)
     have_run = {_tested_by(claim) for claim in claims if claim.counts[Count.CALLS]}
     for claim in claims:
         if (name := _tested_by(claim)) is None:
             continue
         if claim.confirmed:
             gaps[name] = None
+        elif claim.kind == ClaimKind.PATCH:
+            same = "the patch never decided differently from its baseline; use more runs, or faults that reach it"
+            gaps[name] = idle_classes if claim.subject else Gap(GapKind.NOT_CHECKED, same)
         elif claim.kind == ClaimKind.CHANGE:
             advice = "use a mode, faults and a workload that reach it"
             idle = "never decided differently from Kafka" if name in have_run else "never ran"
@@ -93,6 +120,15 @@ def plugin_lines(claims: Iterable[Claim]) -> list[str]:
     return lines
 
 
+def patch_lines(claims: Iterable[Claim]) -> list[str]:
+    """Return how often a patch of Kafka's code has decided differently."""
+    return [
+        f"differed from its baseline in {claim.confirmed:,} of {count(claim.counts[Count.CALLS], 'decision')}"
+        for claim in claims
+        if claim.kind == ClaimKind.PATCH and not claim.subject
+    ]
+
+
 def can_be_waived(rule: Rule, claim: ClaimKind) -> bool:
     """Return whether a change may waive a rule of this claim: any mechanism, and any rule of timing or recovery."""
     return rule.kind is MECHANISM or claim is ClaimKind.RECOVERY
@@ -110,6 +146,8 @@ def change_words(name: str) -> str:
 
 
 def _tested_by(claim: Claim) -> str | None:
+    if claim.kind == ClaimKind.PATCH:
+        return claim.subject or PATCH_WORDS
     if claim.kind == ClaimKind.CHANGE:
         return change_words(claim.subject.partition(".")[0])
     return f"the fault {claim.subject}" if claim.kind == ClaimKind.PLUGIN_FAULT else None

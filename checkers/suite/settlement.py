@@ -69,7 +69,7 @@ def conclude(
     try:
         check_completeness(header, grouped, whole)
         audit(header, grouped, claims)
-        if header.plugins:
+        if header.plugins or header.kafka_code:
             claims.add(plugin_claims(header, injected_faults(events)))
         _close(header, requested, claims)
         count_challenges(header, grouped, claims)

@@ -7,6 +7,7 @@ further seeds, which keep the faults and the operations, and vary the timing.
 from dataclasses import replace
 
 from fencepost.checkers.core.verdict import VALID
+from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.plugin_checks import quietly
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.result import RunResult
@@ -28,14 +29,15 @@ def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:
         for change in changes_in(spec.plugins)
         for name in overrides_of(change)
     }
-    if not lines:
+    if not lines and not result.header.different_decisions:
         return None
+    usual = without_changes(spec) if lines else without_patch(spec)
     with quietly():
-        baseline = [_breaks(without_changes(spec), rule)]
+        baseline = [_breaks(usual, rule)]
         if baseline[0]:
             return ChangeBlame({}, [], timings=1, failed_timings=1)
         for number in range(1, _FURTHER_TIMINGS + 1):
-            baseline.append(_breaks(replace(without_changes(spec), seed=spec.seed + number), rule))
+            baseline.append(_breaks(replace(usual, seed=spec.seed + number), rule))
         have_run = [method for method in lines if result.header.calls_of_changes.get(method)]
         breaks = {
             method: _breaks(_without(spec, method), rule) if len(lines) > 1 else baseline[0] for method in have_run

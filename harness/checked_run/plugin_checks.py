@@ -46,7 +46,7 @@ def examine_plugins(
             if baseline.crash is not None:
                 gaps.append(Gap(GapKind.NOT_CHECKED, f"the run has no baseline: {baseline.crash.words()}"))
                 baseline = None
-        if baseline is not None and _first_difference(events, baseline.events) is not None:
+        if baseline is not None and first_missing_event(events, baseline.events) is not None:
             header.history_changed_by = _changing_history(execution)
             if not has_failed and not gaps:
                 gaps += repair_gaps(spec, lambda other: _rules_of(check(other)))
@@ -56,10 +56,15 @@ def examine_plugins(
 
 
 def add_baseline(result: RunResult, baseline: RunResult) -> None:
-    """Put the baseline's violations into a result, and the figures of both if the run has reached its end."""
+    """Put the baseline's violations into a result, and the figures of both."""
     if not result and violations_of(result.results):
         result.violations_without_change = violations_of(baseline.results)
         result.rules_without_change = sorted(_rules_of(baseline))
+    add_figures(result, baseline)
+
+
+def add_figures(result: RunResult, baseline: RunResult) -> None:
+    """Put the measures of both runs into a result, if its run has reached its end."""
     if result.stopped_at is None:
         usual, own = (measured(one.header, one.events, one.claims) for one in (baseline, result))
         result.figures = {measure: (usual[measure], own[measure]) for measure in own if measure in usual}
@@ -121,8 +126,9 @@ def _difference_from(spec: RunSpec, events: Sequence[Event]) -> Event | None:
             if other[compared:] != events[compared : len(other)]:
                 break
             compared = len(other)
-    return _first_difference(events, other)
+    return first_missing_event(events, other)
 
 
-def _first_difference(events: Sequence[Event], other: Sequence[Event]) -> Event | None:
+def first_missing_event(events: Sequence[Event], other: Sequence[Event]) -> Event | None:
+    """Return the first of these events that the other history does not have at the same place."""
     return next((event for index, event in enumerate(events) if index == len(other) or event != other[index]), None)

@@ -12,6 +12,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.harness.checked_run.kafka_code_checks import CodeExamination
 from fencepost.harness.checked_run.known_flaws import confirm_flaw, examine_doubts
 from fencepost.harness.checked_run.online_checker import OnlineChecker
 from fencepost.harness.checked_run.plugin_checks import add_baseline, examine_plugins
@@ -61,6 +62,12 @@ def run(
         return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result(examines_doubts=True)
 
 
+def run_alone(spec: "RunSpec") -> RunResult:
+    """Run a spec only to see which rules it breaks, without the extra runs of plugins and of Kafka's code."""
+    with infrequent_gc():
+        return SpecRun(spec, is_one_of_many=True).result(examines_plugins=False)
+
+
 class SpecRun:
     """The simulation of one spec, with its checkers. It starts when `result` or `breaks` is called.
 
@@ -100,21 +107,26 @@ class SpecRun:
     def result(self, examines_plugins: bool = True, repeats: bool = True, examines_doubts: bool = False) -> RunResult:
         """Run to the end, and return the result. Call it once.
 
-        examines_plugins: if the spec has plugins, make the extra runs of `examine_plugins`, such as the baseline.
+        examines_plugins: if the spec has plugins or Kafka's code, make their extra runs, such as the baseline.
         repeats: these include a repetition, which checks determinism. A failure always has one.
         examines_doubts: a failure is UNKNOWN if it needs one of the spec's `doubted_flaws`.
         """
         self._advance()
-        baseline = None
+        baseline = of_code = None
         if examines_plugins and self.execution.spec.plugins:
             has_failed = any(result.violations for result in self._results)
             baseline = examine_plugins(self.execution, has_failed, self._crash is not None, repeats, self._check_extra)
+        if examines_plugins and self.execution.spec.kafka_code is not None:
+            of_code = CodeExamination(self.execution, self._results, self._check_extra)
+            of_code.examine(self._crash is not None, repeats)
         confirm_flaw(self.execution, self._results, self._verdict_on)
         if examines_doubts:
             examine_doubts(self.execution, self._results, self._verdict_on)
         result = self._checked()
         if baseline is not None:
             add_baseline(result, baseline)
+        if of_code is not None:
+            of_code.add_to(result)
         return result
 
     @classmethod

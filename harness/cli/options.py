@@ -304,6 +304,21 @@ PLUGIN = Option(
     multiple=True,
     callback=_plugins,
 )
+KAFKA_CODE = (
+    Option(
+        "--kafka-code",
+        Text("VERSION|PATH"),
+        "Let Kafka's own classes make the KRaft controller's decisions: those of a release, a distribution, a built "
+        "source tree, or a jar or folder that goes before the baseline's. Needs a JDK.",
+    ),
+    Option("--kafka-baseline", Text("VERSION|PATH"), "The build without your patch.", "the run's Kafka version"),
+    Option(
+        "--exclude-class",
+        Text("PATTERN"),
+        "Allow VALID although this changed class never ran, such as QuorumController or 'kafka.*'; repeatable.",
+        multiple=True,
+    ),
+)
 STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Also fail on losses that Kafka does not promise to prevent.")
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.
@@ -445,5 +460,6 @@ SIMULATED_RUN = (
     ),
     *SIMULATED_CLUSTER,
     PLUGIN,
+    *KAFKA_CODE,
     *VERDICT,
 )

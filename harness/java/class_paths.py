@@ -40,10 +40,16 @@ def class_path_of_fetched(folder: Path) -> str:
     return ":".join(map(str, sorted({*folder.glob("*.jar")} - second))) if second else f"{folder}/*"
 
 
-def _jars_named(class_path: str, name: str) -> list[Path]:
+def entries_of(class_path: str) -> list[Path]:
+    """Return the jars and folders of a class path, with its wildcards expanded."""
     jars: list[Path] = []
     for entry in map(Path, class_path.split(":")):
         jars += sorted(entry.parent.glob("*.jar")) if entry.name == "*" else [entry]
+    return jars
+
+
+def _jars_named(class_path: str, name: str) -> list[Path]:
+    jars = entries_of(class_path)
     return [jar for jar in jars if re.match(rf"{name}-\d", jar.name) and not _BY_PRODUCT.search(jar.name)]
 
 

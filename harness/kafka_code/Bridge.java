@@ -18,7 +18,7 @@ import org.apache.kafka.common.metadata.RegisterBrokerRecord;
  * Fencepost's bridge to Kafka's controller classes. It answers each line of JSON with one line, and ends with its input.
  *
  * <p>A line has a controller's number, the commands that it must follow first, a question, and the controllers to drop.
- * Commands and questions are [name, simulated microseconds, arguments].
+ * Commands and questions are [name, simulated microseconds, arguments]. A line with `classes` asks which of them have run.
  */
 public final class Bridge {
     abstract static class UuidAsText {
@@ -61,16 +61,42 @@ public final class Bridge {
         Map<Integer, BridgedController> controllers = new HashMap<>();
         for (String line; (line = in.readLine()) != null; ) {
             JsonNode input = JSON.readTree(line);
-            input.get("dropped").forEach(number -> controllers.remove(number.asInt()));
-            int number = input.get("controller").asInt();
-            for (JsonNode command : input.get("commands")) {
-                String name = command.get(0).asText();
-                if (name.equals("new")) controllers.put(number, new BridgedController(command.get(2)));
-                else controllers.get(number).follow(name, command.get(1).asLong(), command.get(2));
+            Object answer;
+            try {
+                answer = input.has("classes") ? initialised(input.get("classes")) : serve(controllers, input);
+            } catch (LinkageError e) {
+                answer = Map.of("misfit", e.toString().lines().findFirst().orElseThrow());
             }
-            JsonNode question = input.get("question");
-            out.println(JSON.writeValueAsString(
-                controllers.get(number).answer(question.get(0).asText(), question.get(1).asLong(), question.get(2))));
+            out.println(JSON.writeValueAsString(answer));
         }
+    }
+
+    private static Object serve(Map<Integer, BridgedController> controllers, JsonNode input) throws Exception {
+        input.get("dropped").forEach(number -> controllers.remove(number.asInt()));
+        int number = input.get("controller").asInt();
+        for (JsonNode command : input.get("commands")) {
+            String name = command.get(0).asText();
+            if (name.equals("new")) controllers.put(number, new BridgedController(command.get(2)));
+            else controllers.get(number).follow(name, command.get(1).asLong(), command.get(2));
+        }
+        JsonNode question = input.get("question");
+        return controllers.get(number).answer(question.get(0).asText(), question.get(1).asLong(), question.get(2));
+    }
+
+    /** A class is initialised just before its first code runs. That it is loaded says less: verification loads classes. */
+    private static Object initialised(JsonNode names) throws Exception {
+        Class<?> type = Class.forName("jdk.internal.misc.Unsafe");
+        Object unsafe = type.getMethod("getUnsafe").invoke(null);
+        Method isUnused = type.getMethod("shouldBeInitialized", Class.class);
+        List<String> used = new ArrayList<>();
+        for (JsonNode name : names) {
+            try {
+                if (!(boolean) isUnused.invoke(unsafe, Class.forName(name.asText(), false, Bridge.class.getClassLoader())))
+                    used.add(name.asText());
+            } catch (LinkageError | ClassNotFoundException e) {
+                // It cannot be loaded, so it has not run.
+            }
+        }
+        return Map.of("initialised", used);
     }
 }

@@ -42,7 +42,7 @@ final class BridgedController implements Time, ConfigurationValidator {
     /** The model validates the values of settings, because a simulation has times and sizes below Kafka's limits. */
     private boolean hasValidValues;
     /** An exception while following the log. It ends a real process; here it is the answer to each later question. */
-    private RuntimeException fatal;
+    private Throwable fatal;
 
     BridgedController(JsonNode config) throws Exception {
         // Its argument, LogContext, has moved to another package in 4.4.
@@ -109,7 +109,7 @@ final class BridgedController implements Time, ConfigurationValidator {
                 case "note-heartbeat" -> cluster.trackBrokerHeartbeat(arguments.get(0).asInt(), arguments.get(1).asLong());
                 default -> throw new Error(command);
             }
-        } catch (RuntimeException e) {
+        } catch (RuntimeException | AssertionError | StackOverflowError e) {
             fatal = e;
         }
     }
@@ -169,13 +169,13 @@ final class BridgedController implements Time, ConfigurationValidator {
         hasValidValues = arguments.path("hasValidValues").asBoolean();
         try {
             return decide(question, arguments);
-        } catch (RuntimeException e) {
+        } catch (RuntimeException | AssertionError | StackOverflowError e) {
             var info = EventHandlerExceptionInfo.fromInternal(e, OptionalInt::empty);
             return info.isFault() ? fault(e) : Map.of("refusal", Errors.forException(info.effectiveExternalException()).name());
         }
     }
 
-    private Map<String, Object> fault(RuntimeException e) {
+    private Map<String, Object> fault(Throwable e) {
         var frames = Arrays.stream(e.getStackTrace()).takeWhile(frame -> !frame.getClassName().startsWith(Bridge.class.getName()))
             .filter(frame -> frame.getModuleName() == null)
             .map(frame -> Arrays.asList(frame.getFileName(), frame.getMethodName(), frame.getLineNumber())).toList();

@@ -23,7 +23,7 @@ from fencepost.model.metadata.records import (
     PartitionRecord,
 )
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.controller import AdminRequest, AdminResponse, BrokerHeartbeatRequest
+from fencepost.model.protocol.controller import AdminRequest, BrokerHeartbeatRequest
 
 Decision = Result | ApiError | ControllerFault
 
@@ -113,11 +113,20 @@ class Comparison:
         return {DecisionSource: ComparingSource}
 
 
-def _attempt(decide: Callable[..., Result], *arguments: Any) -> Decision:
+def attempt(decide: Callable[..., Result], *arguments: Any) -> Decision:
+    """Return a decision, also if it is a refusal or a fault."""
     try:
         return decide(*arguments)
     except (ApiError, ControllerFault) as error:
         return error
+
+
+def choices_of(decision: Decision) -> Choices:
+    """Return the topic id and the placement in the model's answer to an admin request."""
+    if not isinstance(decision, Result):
+        return Choices()
+    placement = [record.replicas for record in decision.records if isinstance(record, PartitionRecord)]
+    return Choices(decision.response.result.get("topic_id"), placement)
 
 
 class ComparedDecisions:
@@ -152,11 +161,9 @@ class ComparedDecisions:
         if (kind := kind_of(question)) is None or self._comparison.difference is not None:
             return self.model.decide(question, next_offset)
         choices = Choices(session=self.model.cluster.heartbeats.first_expired(self.model.node.now_us))
-        own = _attempt(self.model.decide, question, next_offset)
-        if isinstance(own, Result) and isinstance(own.response, AdminResponse):
-            placement = [record.replicas for record in own.records if isinstance(record, PartitionRecord)]
-            choices = Choices(own.response.result.get("topic_id"), placement)
-        self.last_of_kafka = _attempt(self.kafka.decide, question, next_offset, choices)
+        own = attempt(self.model.decide, question, next_offset)
+        choices = choices_of(own) if isinstance(question, AdminRequest) else choices
+        self.last_of_kafka = attempt(self.kafka.decide, question, next_offset, choices)
         self._compare(kind, question, outcome_of(own), outcome_of(self.last_of_kafka))
         if isinstance(own, Exception):
             raise own

@@ -4,11 +4,10 @@ The model still decides on ACLs, quotas, credentials and feature levels, and on 
 Changes of the log wait here until the next question, so a standby costs no call.
 """
 
-import weakref
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.jvm import Command, Jvm
+from fencepost.harness.kafka_code.jvm import BridgedController, Command, Jvm
 from fencepost.harness.kafka_code.records import RECOVERY_STATES, RESOURCE_TYPES, KafkaRecord, Translation, records_of
 from fencepost.model.configuration.releases import Release
 from fencepost.model.controller.configuration_control import (
@@ -20,6 +19,7 @@ from fencepost.model.controller.configuration_control import (
 from fencepost.model.controller.decisions import ExpiredHeartbeat, ModelDecisions, Question, Task
 from fencepost.model.controller.result import ApiError, ControllerFault, Result
 from fencepost.model.metadata.placement import Placement
+from fencepost.model.metadata.records import BrokerRegistrationChangeRecord
 from fencepost.model.protocol.controller import (
     AdminRequest,
     AdminResponse,
@@ -70,35 +70,39 @@ class Frame(NamedTuple):
     method: str
     line: int
 
+    def __str__(self) -> str:
+        return f"{self.method} ({self.file}:{self.line})"
+
 
 class KafkaFault(ControllerFault):
     """An exception of Kafka's classes, with its frames from the innermost. is_fatal: a record could not be applied."""
 
     def __init__(self, message: str, frames: Sequence[Frame], is_fatal: bool) -> None:
-        super().__init__(f"{message} at {', '.join(f'{one.method} ({one.file}:{one.line})' for one in frames)}")
-        self.frames, self.is_fatal = frames, is_fatal
+        super().__init__(f"{message} at {', '.join(map(str, frames))}")
+        self.message, self.frames, self.is_fatal = message, frames, is_fatal
 
 
 class Choices(NamedTuple):
     """What Kafka takes where its choice is arbitrary, provided that it could have chosen so.
 
     session: the (broker id, broker epoch) to take first among the expired ones.
+    seed: for its own placement and topic id, if two builds must choose the same.
     """
 
     topic_id: str | None = None
     placement: Sequence[Sequence[int]] = ()
     session: tuple[int, int] | None = None
+    seed: int | None = None
 
 
 class KafkaDecisions:
     """Kafka's state machines for the controller process of `model`, at the feature levels of `release`."""
 
     def __init__(self, model: ModelDecisions, jvm: Jvm, release: Release) -> None:
-        self._model, self._jvm, self._number = model, jvm, jvm.new_controller()
+        self._model, self._controller = model, BridgedController(jvm)
         self._stream = model.node.simulation.streams(f"Kafka's controller {model.node.node_id}")
         self.translation = Translation(model, release)
         self._commands = [self._creation()]
-        weakref.finalize(self, jvm.drop, self._number)
 
     def _creation(self) -> Command:
         config = self._model.config
@@ -148,7 +152,7 @@ class KafkaDecisions:
         choices = choices or Choices()
         asked = kind, self._model.node.now_us, self._arguments(question, next_offset, choices)
         commands, self._commands = self._commands, []
-        answer = self._jvm.ask(self._number, commands, asked)
+        answer = self._controller.ask(commands, asked)
         if "fault" in answer:
             raise KafkaFault(answer["fault"], [Frame(*frame) for frame in answer["frames"]], answer["isFatal"])
         if "refusal" in answer:
@@ -156,7 +160,8 @@ class KafkaDecisions:
         if isinstance(question, AdminRequest):
             return self._admin_result(question, answer, choices)
         records = self._records(answer)
-        return Result(records, self._response(question, records, answer["error"], answer["response"]))
+        response = self._response(question, records, answer["error"], answer["response"])
+        return Result(records, response, self._failpoints(question, records, answer["error"]))
 
     # --- questions ----------------------------------------------------------------------------------------------------
 
@@ -241,12 +246,27 @@ class KafkaDecisions:
         return {"topic": topic, "hasValidValues": is_valid, "placement": self._placement(choices, pinned)}
 
     def _placement(self, choices: Choices, pinned: Sequence[Sequence[int]] | None = None) -> dict[str, Any]:
-        return {"seed": self._stream.bits(48), "proposed": pinned or choices.placement, "isPinned": bool(pinned)}
+        return {
+            "seed": choices.seed or self._stream.bits(48),
+            "proposed": pinned or choices.placement,
+            "isPinned": bool(pinned),
+        }
 
     # --- answers ------------------------------------------------------------------------------------------------------
 
     def _records(self, answer: dict[str, Any]) -> list[Any]:
         return [record for kind, fields in answer["records"] for record in self.translation.to_model(kind, fields)]
+
+    def _failpoints(self, question: Question, records: list[Any], error: str | None) -> tuple[str, ...]:
+        """Return the failpoints that the model hits after such a decision."""
+        if isinstance(question, BrokerRegistrationRequest):
+            return ("controller.registered-broker",)
+        if isinstance(question, AlterPartitionRequest):
+            return ("controller.alter-partition",) if records or error is None else ()
+        fenced = [one.broker_id for one in records if isinstance(one, BrokerRegistrationChangeRecord) and one.fenced]
+        if isinstance(question, Task):  # it also fences a fenced broker again
+            fenced = [broker_id for broker_id in fenced if not self._model.image.brokers[broker_id].fenced]
+        return ("controller.fenced-broker",) if fenced else ()
 
     def _admin_result(self, request: AdminRequest, answer: dict[str, Any], choices: Choices) -> Result:
         if answer["error"]:
@@ -254,7 +274,7 @@ class KafkaDecisions:
         name = request.arguments.get("name") or request.arguments.get("topic")
         result: dict[str, Any] = {"topic_id": self._model.image.topics.get(name)} if name else {}
         if request.operation == "create-topic":  # Kafka's random id goes no further
-            result["topic_id"] = choices.topic_id or f"{name}@{self._stream.bits(64):016x}"
+            result["topic_id"] = choices.topic_id or f"{name}@{choices.seed or self._stream.bits(64):016x}"
             self.translation.names[answer["response"]] = result["topic_id"]
         records = [] if request.arguments.get("validate_only") else self._records(answer)
         if request.operation == "elect-leader" and records:

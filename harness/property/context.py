@@ -161,10 +161,10 @@ class PytestContext:
                 explain(error)
         self.on_failure.clear()
 
-    def found(self, path: str | Path) -> Path:
+    def found(self, path: str | Path, fits: Callable[[Path], bool] = Path.is_file) -> Path:
         """Find a file in the test's folder or one above it, so that it does not matter where pytest runs."""
         folders = () if self.item is None else self.item.path.parents
-        return next((folder / path for folder in folders if (folder / path).is_file()), Path(path).absolute())
+        return next((folder / path for folder in folders if fits(folder / path)), Path(path).absolute())
 
     def watch(self, cluster: OpenedCluster) -> None:
         """Register a cluster, so that the pytest plugin checks it at the end. Without the plugin, nothing checks it."""

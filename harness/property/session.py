@@ -10,7 +10,7 @@ from io import StringIO
 from typing import Any
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Claims
-from fencepost.checkers.core.plugin_claims import plugin_lines, waived_words
+from fencepost.checkers.core.plugin_claims import patch_lines, plugin_lines, waived_words
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
@@ -38,7 +38,9 @@ class SessionSummary:
             self._faults += guarantees.faults_in(claims)
             # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
-            self._claims.add(claim for claim in claims if claim.kind in (ClaimKind.CHANGE, ClaimKind.PLUGIN_FAULT))
+            self._claims.add(
+                claim for claim in claims if claim.kind in (ClaimKind.CHANGE, ClaimKind.PATCH, ClaimKind.PLUGIN_FAULT)
+            )
         elif is_set_aside:
             self.set_aside += 1
         else:
@@ -76,6 +78,7 @@ class SessionSummary:
         shown = [claim for claim in claims if claim.kind.is_guarantee]
         guarantees.add_guarantees(screen, shown, self._faults > 0, in_pytest=True)
         screen.listed("plugin", plugin_lines(claims))
+        screen.listed("patch", patch_lines(claims))
         screen.listed("not checked", guarantees.notable_skips(claims))
         if self.set_aside:
             screen.listed("set aside", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])

@@ -1,6 +1,7 @@
 """Decides from the options and the schedule whether a run tests its release as released, or repaired."""
 
-from fencepost.harness.run_options.given import ModelOptions
+from fencepost.harness.kafka_code.choice import other_build
+from fencepost.harness.run_options.given import ModelOptions, SimulationOptions
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     is_spec,
@@ -9,6 +10,7 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
 )
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
+from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
@@ -21,6 +23,18 @@ def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
     if options.as_released:
         return as_released(spec)
     return repaired(spec) if options.repaired else spec
+
+
+def with_chosen_code(spec: RunSpec, options: SimulationOptions) -> tuple[RunSpec, list[str]]:
+    """Return the spec with --kafka-code, and a note if that is not the code of its stored run. Raises InputError."""
+    stored = spec.kafka_code
+    if stored is not None and spec.release is None:  # the options have described another cluster
+        spec = spec.with_kafka_code(stored)
+    spec = spec.with_kafka_code(
+        options.kafka_code, options.kafka_baseline, options.exclude_class, options.kafka_version
+    )
+    check_kafka_code(spec)
+    return spec, other_build(stored, spec.kafka_code) if stored else []
 
 
 def is_written(schedule: GivenSchedule | None) -> bool:

@@ -113,7 +113,15 @@ class ModelOptions(Options):
     repaired: bool = False
 
 
-class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions):
+class CodeOptions(Options):
+    """The options that let Kafka's own classes make the controller's decisions."""
+
+    kafka_code: str | None = None
+    kafka_baseline: str | None = None
+    exclude_class: tuple[str, ...] = ()
+
+
+class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptions):
     """The options of a simulated run, which `build_spec` reads."""
 
     fault: tuple[str, ...] = ()

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
-from fencepost.harness.run_options.chosen_model import is_written, with_model
+from fencepost.harness.run_options.chosen_model import is_written, with_chosen_code, with_model
 from fencepost.harness.run_options.configuration_files import (
     Configuration,
     consumer_options,
@@ -185,10 +185,12 @@ def build_spec(
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
         spec, differences = spec.with_release(release), [*differences, *remarks]
+        spec, remarks = with_chosen_code(spec, options)
+        differences += remarks
         spec = with_release_timeouts(spec, version_of(configuration.release))
         is_named = options.kafka_version is not None or listed_release(configuration.release) is not None
         is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
-        spec, changes = with_model(spec, options, schedule, is_implied)
+        spec, changes = with_model(spec, options, schedule, is_implied and spec.kafka_code is None)
         differences += changes
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":

@@ -14,6 +14,7 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.checkers.core.verdict import UNKNOWN, Verdict
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Figures
 from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.analysis.coverage import Coverage
@@ -91,6 +92,7 @@ class SeedOutcome:
     case: str | None = None
     private: "RunReport | None" = None
     figures: Figures = field(default_factory=dict)
+    kafka_findings: CodeFindings | None = None
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -156,6 +158,8 @@ class SeedOutcome:
         }
         data = _fields(self)
         del data["text"], data["private"]
+        if findings := data.pop("kafka_findings"):
+            data["kafka_findings"] = findings.to_data()
         if not self.figures:
             del data["figures"]
         return {
@@ -196,6 +200,7 @@ class SeedOutcome:
             "excused": tuple(map(ReportedLoss.from_data, data.get("excused", ()))),
             "coverage": Coverage(**data["coverage"]),
             "away": away,
+            "kafka_findings": CodeFindings.from_data(data.get("kafka_findings")),
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),
             "refusals": Counter(data.get("refusals", {})),
             "figures": {Measure(name): tuple(both) for name, both in data.get("figures", {}).items()},

@@ -20,8 +20,10 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, Comparison
 from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS
+from fencepost.harness.results.analysis.baseline.patch import PatchTotals
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, clusters_that_ran
@@ -152,8 +154,13 @@ class CampaignConfig:
 
     @property
     def is_as_released(self) -> bool:
-        """Whether the model has the flaws of its release."""
-        return self.is_simulation and self.spec.flaws is not None
+        """Whether the runs have flaws of their release: in the model, or in Kafka's own code."""
+        return self.is_simulation and (self.spec.flaws is not None or self.kafka_code is not None)
+
+    @property
+    def kafka_code(self) -> KafkaCode | None:
+        """The classes of Kafka that decide in a simulation, if any."""
+        return self.spec.kafka_code if self.is_simulation else None
 
     @property
     def spec(self) -> RunSpec:
@@ -210,6 +217,7 @@ class Campaign:
     losses_by_design: reason -> their number.
     coverage, downtime, branches, refusals: sums over all seeds. `refusals` are those of fencing checks.
     comparison: with a plugin's change, the seeds beside their baselines.
+    patch: with Kafka's own code, what it broke, fixed and threw.
     common_notes: the notes that every seed has. Notes that differ only in the numbers in their text count as equal.
     started, ended: monotonic wall-clock seconds.
     stopped: why it ended early, or None.
@@ -241,6 +249,7 @@ class Campaign:
         self.common_notes: list[str] = []
         self.coverage, self.downtime = Coverage(), OutageStats()
         self.comparison = Comparison()
+        self.patch = PatchTotals()
         self.failing = Counter[str]()
         self.runs_by_cause = Counter[tuple[str, ...]]()
         self.first_by_cause: dict[tuple[str, ...], SeedOutcome] = {}
@@ -268,6 +277,7 @@ class Campaign:
         self._hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
         self.coverage.add(outcome.coverage)
         self.downtime.add(outcome.away)
+        self.patch.add(outcome.kafka_findings, outcome.name)
         self.comparison.add(outcome.seed, outcome.figures, outcome.case)
         self.branches.add(outcome.branches)
         self.refusals.update(outcome.refusals)
@@ -431,7 +441,7 @@ class Campaign:
 
     @property
     def _reuses_flaws(self) -> bool:
-        return self.config.is_as_released and not self.config.accepted
+        return self.config.is_as_released and self.config.spec.flaws is not None and not self.config.accepted
 
     def _reused_below(self, number: int) -> int:
         return number - max(2, (number - self.config.first) // 4)

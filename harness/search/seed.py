@@ -17,6 +17,7 @@ from dataclasses import replace
 
 from fencepost.harness.checked_run.plugin_checks import SEEDS_PER_REPETITION
 from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
@@ -79,6 +80,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.figures = result.figures
+    outcome.kafka_findings = CodeFindings.from_data(result.header.kafka_findings)
     outcome = _unless_accepted(config, result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":

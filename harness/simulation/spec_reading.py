@@ -8,6 +8,7 @@ required if it has no default. `whole(1)` accepts an integer of at least 1.
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.simulation.plugins.plugin import Plugin
 from fencepost.harness.simulation.spec.procedures.reading import stored_procedure
 from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
@@ -78,6 +79,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         assignments=reader.take("assignments", OBJECT, {}),
         user_rules=UserRule.all_from_data(reader.take("user_rules", LIST, []), where),
         plugins=Plugin.all_from_data(reader.take("plugins", LIST, []), where),
+        kafka_code=KafkaCode.from_data(reader.take("kafka_code", OBJECT, None), where),
         procedure=None if procedure is None else stored_procedure(procedure, where),
     )
     reader.finish()

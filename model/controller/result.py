@@ -24,7 +24,10 @@ class ControllerFault(Exception):
     """An unexpected exception in an operation, which Kafka treats as a fault (EventHandlerExceptionInfo).
 
     A request gets UNKNOWN_SERVER_ERROR, and the controller resigns. A periodic task only pauses.
+    is_fatal: an earlier record could not be applied, so the process stops.
     """
+
+    is_fatal = False
 
 
 @dataclass(slots=True)

@@ -160,7 +160,10 @@ class ControllerStateMachine:
                 self._fails_next = False
                 raise ControllerFault("a fault was injected")
             result = operation(*args)
-        except ControllerFault:
+        except ControllerFault as fault:
+            if fault.is_fatal:
+                self._halt(str(fault))
+                return
             _answer(reply, response_type(errors.UNKNOWN_SERVER_ERROR))
             self._renounce()
             return
@@ -237,8 +240,10 @@ class ControllerStateMachine:
             return
         try:
             result = task.operation()
-        except ControllerFault:
+        except ControllerFault as fault:
             self._tasks.pause(task)
+            if fault.is_fatal:
+                self._halt(str(fault))
             return
         if result.records:
             self.queue.work(self._work_us(result), self._finish_task, task, result)

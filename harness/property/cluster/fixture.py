@@ -23,7 +23,7 @@ from hypothesis.errors import HypothesisException
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.core.plugin_claims import change_words, plugin_gaps
+from fencepost.checkers.core.plugin_claims import PATCH_WORDS, change_words, plugin_gaps
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
@@ -93,7 +93,7 @@ class ClusterRun:
     def __repr__(self) -> str:
         """The text that pytest prints if `assert cluster.run(...)` fails."""
         why = self._rules or self._result.evidence.reasons
-        changed = changed_words(self._result.spec.plugins)
+        changed = changed_words(self._result.spec.plugins, self._result.spec.kafka_code)
         return f"<{self._result.verdict.upper()} run{changed}{': ' if why else ''}{'; '.join(why)}>"
 
     @property
@@ -235,7 +235,11 @@ class ClusterRun:
         """Store the run, and return the command that replays it. Raises StoreError."""
         from fencepost.harness.results.terminal.output import replay_line
 
-        return replay_line(str(store_failed_run(self.result, self.test)), plugins=self.result.spec.plugins)
+        return replay_line(
+            str(store_failed_run(self.result, self.test)),
+            plugins=self.result.spec.plugins,
+            code=self.result.spec.kafka_code,
+        )
 
     def replay(self) -> tuple[str, bool]:
         """Store the run. Return (the replay command, True), or (the error message, False)."""
@@ -261,7 +265,7 @@ class ClusterRun:
         events = (lowest_first(report.violations)[0].events if report.violations else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
-        page.listed("model", [] if spec.flaws is None else [model_of(spec).words()], 2)
+        page.listed("model", [] if spec.flaws is None and spec.kafka_code is None else [model_of(spec).words()], 2)
         page.listed(
             "run",
             [
@@ -402,8 +406,9 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
     """Run a spec with Hypothesis' line tracing turned off."""
     # Other examples may reach a plugin's changes. The pytest plugin fails the test at its end if none has.
     has_other_examples = currently_in_test_context() and context.examples is not None
+    has_code = bool(spec.plugins) or spec.has_patch
     with untraced():
-        result = run(spec, is_one_of_many=bool(spec.plugins) and (has_other_examples or _has_tested_changes(spec)))
+        result = run(spec, is_one_of_many=has_code and (has_other_examples or _has_tested_changes(spec)))
     for subject, gap in plugin_gaps(result.claims).items():
         if gap is None:
             context.unmatched[subject] = None
@@ -423,7 +428,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
 
 def _has_tested_changes(spec: RunSpec) -> bool:
     """Return whether plugins change the model, and each change has made a difference earlier in this test."""
-    subjects = [change_words(change) for change in change_names(spec.plugins)]
+    subjects = [change_words(change) for change in change_names(spec.plugins)] + [PATCH_WORDS] * spec.has_patch
     return (
         context.examples is not None
         and bool(subjects)

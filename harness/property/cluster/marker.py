@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.kafka_code.choice import is_version
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
@@ -15,6 +16,7 @@ from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.execution.plugin_use import private_notes
 from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins
 from fencepost.harness.simulation.spec.as_released import as_released
+from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
 from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -54,6 +56,9 @@ class _Arguments:
     plugin: str | Path | Sequence[str | Path] = ()
     cluster_file: str | Path | Sequence[str | Path] = ()
     schedule: str | Path | None = None
+    kafka_code: str | Path | None = None
+    kafka_baseline: str | Path | None = None
+    exclude_class: str | Sequence[str] = ()
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
@@ -113,6 +118,9 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             no_excuses=given.strict,
             repaired="as_released" in named and not given.as_released,
             plugins=plugins,
+            kafka_code=_build(given.kafka_code),
+            kafka_baseline=_build(given.kafka_baseline),
+            exclude_class=_excluded(given),
         )
         built = build_spec(
             DEFAULT_SEED if seed is None else seed,
@@ -222,6 +230,18 @@ def _near_test(file: object) -> object:
     return os.path.relpath(context.found(file)) if isinstance(file, str | Path) else file
 
 
+def _build(name: object) -> str | None:
+    """Return a release of Kafka as it is, and the path of a build as `_near_test` does."""
+    if name is None:
+        return None
+    text = str(name)
+    return text if not text or is_version(text) else os.path.relpath(context.found(text, Path.exists))
+
+
+def _excluded(given: _Arguments) -> tuple[str, ...]:
+    return tuple(map(str, as_tuple(given.exclude_class)))
+
+
 def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     mode = given.mode
     bugs = as_tuple(given.bug)
@@ -252,6 +272,10 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     check_shape(shape, where)
     with _located(where):
         spec = spec.with_release(given.kafka_version, "kafka_version")
+        spec = spec.with_kafka_code(
+            _build(given.kafka_code), _build(given.kafka_baseline), _excluded(given), given.kafka_version
+        )
+        check_kafka_code(spec)
         config_of(with_own_operations(spec))  # `check_spec` would raise its errors without `where`
         spec = as_released(spec) if given.as_released else spec
         composer_with(bugs, mode, spec.flaws or ())

@@ -17,6 +17,27 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     return list(dict.fromkeys(lines))
 
 
+def decision_lines(violations: Sequence[ReportedViolation]) -> list[str]:
+    """Return lines on the first decision in which a patch of Kafka's code differed, if it precedes the violation."""
+    if not violations or (findings := violations[0].kafka_findings) is None or findings.first_difference is None:
+        return []
+    violation, blame = violations[0], violations[0].explanation.blame
+    if findings.first_difference.time_us > violation.time_us:
+        return ["the patch decided as its baseline until this violation"]
+    lines = findings.first_difference.lines()
+    if blame is not None and violation.without_change is None:
+        lines.append(
+            f"the baseline breaks {violation.rule} in {blame.failed_timings} of {count(blame.timings, 'timing')}"
+        )
+    return lines
+
+
+def java_lines(violations: Sequence[ReportedViolation]) -> list[str]:
+    """Return `decision_lines`, and the exceptions of Kafka's code in that run."""
+    thrown = [one for first in violations[:1] if first.kafka_findings for one in first.kafka_findings.exceptions]
+    return [*decision_lines(violations), *(line for one in thrown for line in one.lines())]
+
+
 def change_lines(violations: Sequence[ReportedViolation]) -> list[str]:
     """Return lines on whether the first violation also occurs without the plugins' changes, if that was tried."""
     if not violations or (rules := violations[0].without_change) is None:

@@ -130,7 +130,7 @@ class Session:
             (str(run.run_directory), "bold"),
             f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
             (f"{run.verdict.upper()}  {broken_rules}".rstrip(), "" if run.verdict == "valid" else "bold red"),
-            changed_words(run.spec.plugins),
+            changed_words(run.spec.plugins, run.spec.kafka_code),
             hang=2,
         )
         if broken_rules:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.kafka_code.choice import other_build
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.loading import load_run
@@ -55,13 +56,20 @@ class StoredRun:
     end_us: the run's end.
     """
 
-    def __init__(self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = ()) -> None:
+    def __init__(
+        self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = (), kafka_code: Any = None
+    ) -> None:
         watch.begin(f"reading {run_directory}")
         loaded = load_run(run_directory)
         report, history = loaded.report, loaded.history
         self.run_directory = run_directory
-        self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins)
-        self.notes: list[str] = [*history.notes, *other_code(report.plugins, plugins)]
+        self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code)
+        code = self.spec.kafka_code
+        self.notes: list[str] = [
+            *history.notes,
+            *other_code(report.plugins, plugins),
+            *other_build(report.kafka_code, code),
+        ]
         if report.crash is not None:
             self.notes.append(f"the model crashed at the end of this run: {report.crash.error}")
         self.verdict: Verdict = loaded.verdict
@@ -72,7 +80,7 @@ class StoredRun:
         self._crashes = report.crash is not None
         model = model_of(report)
         try:
-            execution = stored_execution(run_directory, report, plugins)
+            execution = stored_execution(run_directory, report, plugins, code)
             self.header = execution.header
             self.events: Sequence[Event] = execution.recorder.events
             self.checkpoints = Checkpoints()
@@ -103,12 +111,15 @@ class StoredRun:
                 f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
             )
         # An earlier release stored only the digests of states that differ.
-        add_state_differences(self.reported, self.events, lambda: stored_execution(run_directory, report, plugins))
+        add_state_differences(
+            self.reported, self.events, lambda: stored_execution(run_directory, report, plugins, code)
+        )
 
     def _blame_plugins(self, report: RunReport, plugins: Sequence[Plugin]) -> None:
         """Raise InputError if the plugins explain why the replay differs."""
-        if edits := other_code(report.plugins, plugins):
-            command = f"fencepost run --schedule {shlex.quote(str(self.run_directory))}{plugin_options(plugins)}"
+        code = self.spec.kafka_code
+        if edits := other_code(report.plugins, plugins) + other_build(report.kafka_code, code):
+            command = f"fencepost run --schedule {shlex.quote(str(self.run_directory))}{plugin_options(plugins, code)}"
             raise InputError(
                 f"{self.run_directory}: {edits[0]}, and the run differs; store the new one with `{command}`"
             )
@@ -153,13 +164,17 @@ class StoredRun:
 
 
 def open_run(
-    run_directory: Path | str, watch: ProgressListener = NO_PROGRESS, plugins: Sequence[Any] = ()
+    run_directory: Path | str,
+    watch: ProgressListener = NO_PROGRESS,
+    plugins: Sequence[Any] = (),
+    kafka_code: Any = None,
 ) -> StoredRun:
     """Open a stored run for inspection: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
 
     This replays the run once, which takes about as long as the original run. Each query then takes less than a second.
     watch: receives the progress.
     plugins: the paths of the run's plugins. A stored run never loads them by itself.
+    kafka_code: likewise, the path of its build of Kafka, or the `kafka_code` of a spec.
     Raises InputError if the directory has no complete run, or if the replay differs from the stored history.
     """
-    return StoredRun(Path(run_directory), watch, load_plugins(plugins, "plugins"))
+    return StoredRun(Path(run_directory), watch, load_plugins(plugins, "plugins"), kafka_code)

@@ -93,7 +93,7 @@ def _run_to_end(run: StoredRun, copy: Execution, watch: ProgressListener) -> Wha
         gaps.append(Gap(GapKind.NOT_CHECKED, "recorded requests cannot react, so only the cluster was checked"))
     # The stored run was compared with its baseline, and this one is not.
     compared = Header(history_changed_by=run.header.history_changed_by, plugin_gaps=run.header.plugin_gaps)
-    header = with_claims(copy.header.updated(compared) if run.header.plugins else copy.header)
+    header = with_claims(copy.header.updated(compared) if run.header.plugins or run.spec.kafka_code else copy.header)
     results = check_events(header, events, watch, run.spec.user_rules)
     changed = finish(partial(RunResult, copy.spec), header, events, gaps, results=results)
     return WhatIfResult(changed, _first_difference(run.events, events))

@@ -19,7 +19,7 @@ from fencepost.checkers.suite.registry import find_rule
 from fencepost.checkers.suite.requested import user_rules_of
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.happened_before import inferred_messages
-from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines, java_lines
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.outages.measurement import (
     CONTROLLER,
@@ -124,6 +124,7 @@ def explained_violations(
                         plain_message(violation.message),
                         *(f"Flaw: {line}." for line in flaw_lines([violation])),
                         *(f"Plugin: {line}." for line in change_lines([violation])),
+                        *java_lines([violation]),
                     ]
                 ),
                 "steps": [step.to_data() for step in steps],

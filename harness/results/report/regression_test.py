@@ -24,10 +24,10 @@ BUGS = {bugs!a}
 FLAWS = {flaws!a}
 #: Paths from the directory in which pytest runs. These files are executed.
 PLUGINS = {plugins!a}
-
+{kafka_code}
 
 def test_the_run_breaks_no_rule():
-    spec = replace(spec_from_data(RUN, __file__), bugs=BUGS, flaws=FLAWS).with_plugins(PLUGINS)
+    spec = replace(spec_from_data(RUN, __file__), bugs=BUGS, flaws=FLAWS).with_plugins(PLUGINS){with_code}
     # A fixed method may decide as Kafka does here, so it only has to run.
     result = run(spec, is_one_of_many=True)
     broken = {{one.rule: one.message for checker in result.results for one in checker.violations}}
@@ -35,12 +35,18 @@ def test_the_run_breaks_no_rule():
     have_run = {{method.partition(".")[0] for method, calls in result.header.calls_of_changes.items() if calls}}
     untested = [change for plugin in spec.plugins for change in plugin.changes if change not in have_run]
     untested += [claim.subject for claim in result.claims if claim.kind == "plugin-fault" and not claim.confirmed]
-    assert not untested, "these parts of the plugin never ran"
+    untested += [name for name, has_run in result.header.changed_classes.items() if not has_run]
+    assert not untested, "these parts of the plugin or the patch never ran"
 
 
 RUN = {{
 {data}}}
 '''
+_KAFKA_CODE = """\
+#: A release or a path, whose classes are executed; its baseline; and the changed classes that need not run.
+KAFKA_CODE = {!a}
+"""
+_WITH_CODE = "\n    spec = spec.with_kafka_code(*KAFKA_CODE)"
 #: These fields of a spec are constants of the test, or do not affect the run.
 _ELSEWHERE = ("bugs", "flaws", "plugins", "sources")
 
@@ -60,7 +66,11 @@ def write_regression_test(spec: RunSpec, file: IO[str]) -> None:
     data = {name: value for name, value in spec.to_data().items() if name not in _ELSEWHERE}
     plugins = tuple(plugin.file for plugin in spec.plugins)
     flaws = None if spec.flaws is None else tuple(spec.flaws)
-    file.write(_TEST.format(bugs=tuple(spec.bugs), flaws=flaws, plugins=plugins, data=_entries(data)))
+    of_code = {"kafka_code": "", "with_code": ""}
+    if (code := spec.kafka_code) is not None:
+        arguments = code.build.name, code.baseline and code.baseline.name, code.excluded
+        of_code = {"kafka_code": _KAFKA_CODE.format(arguments), "with_code": _WITH_CODE}
+    file.write(_TEST.format(bugs=tuple(spec.bugs), flaws=flaws, plugins=plugins, data=_entries(data), **of_code))
 
 
 def _entries(data: Mapping[str, Any]) -> str:

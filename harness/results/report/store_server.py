@@ -139,8 +139,8 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     return {
         **row,
         "verdict": verdict,
-        "rules": _rules(report) + changed_words(report.plugins),
-        "replay": f"fencepost replay {run}{plugin_options(report.plugins)}",
+        "rules": _rules(report) + changed_words(report.plugins, report.kafka_code),
+        "replay": f"fencepost replay {run}{plugin_options(report.plugins, report.kafka_code)}",
         "mode": report.mode or "",
         "seed": "" if report.seed is None else report.seed,
         "faults": ", ".join(report.run.coverage.faults) if report.run else "",

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.verdict import INVALID
+from fencepost.harness.kafka_code.choice import kafka_code_in
 from fencepost.harness.results.analysis.history_index import TRAFFIC
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
@@ -130,7 +131,7 @@ def report_page(run: CheckedRun) -> str:
             )
     rules = dict.fromkeys(violation.rule for violation in explained_first(run.report.violations))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
-    changed = changed_words(plugins_in(run.header))
+    changed = changed_words(plugins_in(run.header), kafka_code_in(run.header))
     return page(
         f"{title}{changed} - Fencepost",
         {"title": title, "changed": changed, "verdict": str(run.report.verdict), "pictures": pictures},
@@ -224,7 +225,7 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
             f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}"
-            + plugin_options(plugins_in(run.header)),
+            + plugin_options(plugins_in(run.header), kafka_code_in(run.header)),
         ]
     )
 

@@ -13,6 +13,8 @@ import fencepost
 
 #: The folders that are hashed, relative to the package: the simulation, the wire protocol and all that they import.
 SOURCES = (
+    "harness/java",
+    "harness/kafka_code",
     "harness/runtime",
     "harness/simulation",
     "harness/wire",
@@ -21,7 +23,7 @@ SOURCES = (
     "nemesis",
 )
 #: Compiled files differ between platforms, and C sources are not installed.
-_SUFFIXES = (".py", ".json", ".properties", ".tsv")
+_SUFFIXES = (".py", ".java", ".json", ".properties", ".tsv")
 
 
 class Writer(NamedTuple):

@@ -16,6 +16,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.suite.requested import user_rules_of
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.loading import load_run, stored_report
@@ -139,10 +140,12 @@ def stored_spec(run_directory: Path) -> RunSpec:
     return spec_from_data(read_json(path), str(path))
 
 
-def stored_execution(run_directory: Path, report: RunReport, plugins: Sequence[Plugin] = ()) -> Execution:
+def stored_execution(
+    run_directory: Path, report: RunReport, plugins: Sequence[Plugin] = (), kafka_code: KafkaCode | None = None
+) -> Execution:
     """Return a stored run, ready to start again; an application's uses its recorded requests. Raises InputError."""
     if report.application is None:
-        return Execution(stored_spec(run_directory).with_plugins(plugins))
+        return Execution(stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code))
     if change_names(plugins):
         raise InputError(f"{run_directory}: the run of an application cannot have a changed model; take out --plugin")
     from fencepost.harness.wire.execution import WireExecution
@@ -174,6 +177,7 @@ def replay(
     watch: ProgressListener = NO_PROGRESS,
     again: RunResult | None = None,
     plugins: Sequence[Plugin] = (),
+    kafka_code: KafkaCode | None = None,
 ) -> Replay:
     """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
 
@@ -187,7 +191,7 @@ def replay(
     spec = refused = difference = stored = replayed = None
     try:
         if again is None:
-            execution = stored_execution(run_directory, report, plugins).with_progress(watch)
+            execution = stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch)
             spec, events = execution.spec, _run(execution, report)
         else:
             spec, events = again.spec, list(again.events)
@@ -246,6 +250,7 @@ def moment(
     time_us: int | None,
     watch: ProgressListener = NO_PROGRESS,
     plugins: Sequence[Plugin] = (),
+    kafka_code: KafkaCode | None = None,
 ) -> Moment:
     """Run a stored spec up to a moment, and return the state of every node.
 
@@ -262,14 +267,14 @@ def moment(
             raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
         time_us = violations[0].time_us
         why = f"at the first violation: {violations[0].rule}: {violations[0].message}"
-    why += changed_words(plugins)
+    why += changed_words(plugins, kafka_code or report.kafka_code)
     if model_of(report) == SAME:
         return _replayed_moment(
-            stored_execution(run_directory, report, plugins).with_progress(watch, time_us), time_us, why
+            stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch, time_us), time_us, why
         )
     history = read_history(run_file(run_directory, HISTORY))
     with contextlib.suppress(Exception):  # the current model may be unable to run this spec
-        execution = stored_execution(run_directory, report, plugins).with_progress(watch, time_us)
+        execution = stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
         if all(event == other or event_line(event) == event_line(other) for event, other in pairs):

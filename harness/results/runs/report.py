@@ -11,6 +11,8 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
@@ -104,6 +106,8 @@ class RunReport:
     reasons: Sequence[str] = ()
     gaps: Sequence[Gap] = ()
     plugins: Sequence[Plugin] = ()
+    kafka_code: KafkaCode | None = None
+    kafka_findings: CodeFindings | None = None
     run: RunFacts | None = None
     written_by: Writer | None = None
     baseline: Comparison = field(default_factory=Comparison)

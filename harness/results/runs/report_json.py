@@ -12,6 +12,8 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.outcomes import OutcomeCount
 from fencepost.checkers.core.verdict import UNKNOWN, VERDICTS, verdict_word
+from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
@@ -39,7 +41,7 @@ _KEYS = frozenset(
         *("verdict", "digest", "mode", "seed", "bugs", "events", "violations", "excused", "unchecked", "checkers"),
         *("claims", "evidence", "gaps", "plugins", "coverage", "away", "skipped", "fenced", "not_modelled"),
         *("virtual_us", "kernel_events", "judged", "written_by", "baseline", "stopped_at", "crash", "application"),
-        *("test", "shrunk_from", "retest", *StoredAt._fields),
+        *("test", "shrunk_from", "retest", "kafka_code", "kafka_findings", *StoredAt._fields),
     )
 )
 _FACTS = tuple(one.name for one in fields(ApplicationFacts))
@@ -49,6 +51,8 @@ def report_to_data(report: RunReport) -> dict[str, Any]:
     """Return a report as `results.json` and `--json` have it."""
     optional = {
         "plugins": [plugin.to_data() for plugin in report.plugins] or None,
+        "kafka_code": report.kafka_code and report.kafka_code.to_data(),
+        "kafka_findings": report.kafka_findings and report.kafka_findings.to_data(),
         "written_by": report.written_by and report.written_by._asdict(),
         "baseline": report.baseline.to_data() if report.baseline else None,
         "stopped_at": report.stopped_at,
@@ -139,6 +143,8 @@ def report_from_data(data: object, where: str) -> RunReport:
         claims=_each(Claim.from_json, data.get("claims")),
         gaps=_each(lambda gap: Gap(GapKind(gap["kind"]), gap["message"]), data.get("gaps")) or (),
         plugins=Plugin.all_from_data(data.get("plugins") or (), where),
+        kafka_code=KafkaCode.from_data(data.get("kafka_code"), where),
+        kafka_findings=CodeFindings.from_data(data.get("kafka_findings")),
         run=_run_facts(data) if "coverage" in data else None,
         written_by=_part(lambda writer: Writer(writer.get("fencepost"), writer["model"]), data.get("written_by")),
         baseline=_part(Comparison.from_data, data.get("baseline")) or Comparison(),

@@ -37,6 +37,10 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 R = TypeVar("R", bound="RunResult")
+#: A broken rule, with the partition, group or key on which it broke.
+Subject = tuple[str, str | None]
+#: The ids of the flaws behind each. They are empty if none explains it, and None if that is open.
+FlawsBySubject = dict[Subject, tuple[str, ...] | None]
 _CONFIRMED = "The run passes with a new producer epoch for each transaction, which repairs that flaw."
 
 
@@ -79,6 +83,7 @@ class RunResult:
     rules_without_change: for a failure with a plugin's change, the rules that the same spec breaks without the change.
     violations_without_change: the violations of those rules.
     figures: with a plugin's change, each measure of the run without it and of this one, such as `lost_records`.
+    controller_flaws: with Kafka's own code, the known flaws of its controller behind each (rule, key).
     """
 
     spec: "RunSpec"
@@ -103,6 +108,7 @@ class RunResult:
     rules_without_change: list[str] | None = None
     violations_without_change: "Sequence[ReportedViolation]" = ()
     figures: "Figures" = field(default_factory=dict)
+    controller_flaws: FlawsBySubject = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)

@@ -10,6 +10,8 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.suite.layers import layer_of
+from fencepost.harness.kafka_code.choice import kafka_code_in
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.sentences import fenced_requests
@@ -144,6 +146,8 @@ def verdict_report(
         ],
         checkers=[CheckerSummary(one.checker, one.verdict, dict(one.counts), list(one.notes)) for one in results],
         plugins=plugins_in(header),
+        kafka_code=kafka_code_in(header),
+        kafka_findings=CodeFindings.from_data(header.kafka_findings),
     ).with_conclusion(conclusion)
 
 
@@ -157,12 +161,14 @@ def _explained_violations(
     causes, violations = Causes(header, events), violations_of(results)
     unexplained = [violation for position, violation in enumerate(violations) if position not in explained]
     add_state_differences(unexplained, events, start)
+    findings = CodeFindings.from_data(header.kafka_findings)
     keys_by_rule: dict[str, list[str | None]] = {}
     for position, violation in enumerate(violations):
         explained_keys = keys_by_rule.setdefault(violation.rule, [])
         is_new = violation.key not in explained_keys and len(explained_keys) < _EXPLAINED_PER_RULE
         if is_new:
             explained_keys.append(violation.key)
+            violation.kafka_findings = findings
         if position not in explained:
             explained[position] = _explanation(causes, violation) if is_new else violation.explanation
         violation.explanation = explained[position]

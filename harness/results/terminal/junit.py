@@ -13,7 +13,7 @@ from typing import Final, Literal, NamedTuple
 from xml.etree.ElementTree import Element, SubElement, tostring
 
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.results.analysis.flaw_lines import change_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, java_lines
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal.notes import losses_by_design, notes_of
 from fencepost.harness.results.violations.order import worst_first
@@ -63,10 +63,10 @@ def case_of(name: str, report: RunReport, replay: str, seconds: float = 0.0, not
     lines = lines or list(report.reasons)
     losses = losses_by_design(loss.reason for loss in report.losses_by_design)
     return JunitCase(
-        name + changed_words(report.plugins),
+        name + changed_words(report.plugins, report.kafka_code),
         report.verdict,
         next(iter(lines), ""),
-        (*lines, *change_lines(report.violations), f"replay: {replay}"),
+        (*lines, *change_lines(report.violations), *java_lines(report.violations), f"replay: {replay}"),
         seconds,
         tuple(dict.fromkeys([*notes, *notes_of(report), *losses])),
     )

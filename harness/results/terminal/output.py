@@ -10,11 +10,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
-from fencepost.checkers.core.plugin_claims import WAIVED, plugin_lines, waived_words
+from fencepost.checkers.core.plugin_claims import WAIVED, patch_lines, plugin_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
 from fencepost.checkers.policy.causes import MAJORITY_LOST
+from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
 from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats, outage_words
@@ -52,12 +54,15 @@ def warn_unstored(lines: Iterable[str | None]) -> None:
         say(f"fencepost: {line}", err=True)
 
 
-def replay_line(run_directory: str, can_replay: bool = True, plugins: Iterable[Plugin] = ()) -> str:
+def replay_line(
+    run_directory: str, can_replay: bool = True, plugins: Iterable[Plugin] = (), code: KafkaCode | None = None
+) -> str:
     """Return the command that replays a stored run.
 
     can_replay: False for a run that was stored without its records. The command then checks its history again.
     """
-    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}{plugin_options(plugins)}"
+    options = plugin_options(plugins, code)
+    return f"fencepost {'replay' if can_replay else 'check'} {shlex.quote(run_directory)}{options}"
 
 
 def debug_line(replay: str) -> str:
@@ -205,7 +210,7 @@ def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> 
     """Add whether the model had the known flaws of its Kafka release, or their fixes."""
     if cluster.model is not None:
         # A failure of the repaired model does not depend on the flaws, so the row matters little then.
-        is_aside = verdict == "invalid" and not cluster.model.is_as_released
+        is_aside = verdict == "invalid" and not cluster.model.is_as_released and cluster.model.controller is None
         with screen.verbose_if(is_aside and not cluster.is_own):
             screen.listed("model", [cluster.model.words()])
 
@@ -305,7 +310,7 @@ def add_verdict(
     shown += totals.loss_words(guarantees.leading(claims)) + guarantees.unchecked_words(claims) if shown else ""
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
-    changed = changed_words(report.plugins) + waived_words(claims)
+    changed = changed_words(report.plugins, report.kafka_code) + waived_words(claims)
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
     add_guarantees(screen, verdict, claims, asked)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
@@ -314,6 +319,8 @@ def add_verdict(
         if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
+    for name, lines in finding_rows(report.kafka_findings):
+        screen.listed(name, lines, hang=2)
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"])
     _add_evidence(screen, report)
@@ -341,6 +348,7 @@ def add_guarantees(
             shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
         guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0, is_brief=brief)
         screen.listed("plugin", plugin_lines(claims))
+        screen.listed("patch", patch_lines(claims))
 
 
 def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:

@@ -16,7 +16,7 @@ def is_all_generated(spec: RunSpec, cluster: ClusterUnderTest) -> bool:
 
     spec: as the options give it, before anything is generated.
     """
-    has_own_model = bool(spec.bugs or spec.plugins or spec.flaws is not None)
+    has_own_model = bool(spec.bugs or spec.plugins or spec.kafka_code or spec.flaws is not None)
     has_own_faults = spec.faults is not None or spec.draw_from != ALL or spec.procedure is not None
     has_own_workload = spec.workload is not None or names_own_workload(spec)
     has_own_rules = bool(spec.user_rules) or not spec.excuses

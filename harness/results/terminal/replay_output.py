@@ -10,6 +10,7 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 
 from typing import TYPE_CHECKING, Any
 
+from fencepost.harness.kafka_code.choice import kafka_code_in
 from fencepost.harness.results.terminal.event_lines import facts, numbered_lines, plain
 from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
@@ -93,7 +94,7 @@ def _add_recorded(screen: Screen, result: "Replay") -> None:
 
 def add_comparison(screen: Screen, result: "Replay") -> None:
     """Add "identical", or the first difference."""
-    changed = changed_words(plugins_in(result.header))
+    changed = changed_words(plugins_in(result.header), kafka_code_in(result.header))
     if result.difference is None:
         digest = result.digest if screen.verbose else f"{result.digest:.{_DIGEST_DIGITS}}"
         screen.heading(

@@ -6,7 +6,7 @@ state. An experiment is the same run with one change, such as a fault less.
 
 from collections.abc import Iterable, Sequence
 
-from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, decision_lines, flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.explanation import StateDifference
@@ -125,4 +125,5 @@ def add_details(screen: Screen, details: Iterable[Detail]) -> None:
 def add_flaws(screen: Screen, violations: Sequence[ReportedViolation]) -> None:
     """Add the flaws behind the violations of a run as released, and whether they need a plugin's change."""
     screen.listed("plugin", change_lines(violations))
+    screen.listed("decision", decision_lines(violations), hang=2)
     screen.listed("flaw", flaw_lines(violations), hang=2)

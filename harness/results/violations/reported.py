@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result, Violation
+from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.violations.explanation import Explanation, Step, StoryLine
 from fencepost.model.bugs.released import FlawData
 
@@ -42,6 +43,7 @@ class ReportedViolation:
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
     without_change: with a plugin's change, the rules that the same run breaks without the change.
     in_baseline: if this rule is among them, its violation there.
+    kafka_findings: with Kafka's own code, those of its run.
     story: in an application's run, what happened to the first affected record.
     client_bug: the id of the known bug of a client library that explains the violation.
     keys, logged, output: the affected records' keys, the application's nearest error, and what `verify` printed.
@@ -62,6 +64,7 @@ class ReportedViolation:
     flaws: Sequence[FlawData] | None = None
     without_change: Sequence[str] | None = None
     in_baseline: BaselineViolation | None = None
+    kafka_findings: CodeFindings | None = None
     story: Sequence[StoryLine] | None = None
     client_bug: str | None = None
     keys: Sequence[str] | None = None
@@ -113,6 +116,8 @@ class ReportedViolation:
         }
         if self.in_baseline is not None:
             data["in_baseline"] = self.in_baseline._asdict()
+        if self.kafka_findings is not None:
+            data["kafka_findings"] = self.kafka_findings.to_data()
         if self.story is not None:
             story = [line._asdict() for line in self.story]
             data["client_bug"] = self.client_bug
@@ -138,6 +143,7 @@ class ReportedViolation:
             flaws=data.get("flaws"),
             without_change=data.get("without_change"),
             in_baseline=BaselineViolation(**data["in_baseline"]) if "in_baseline" in data else None,
+            kafka_findings=CodeFindings.from_data(data.get("kafka_findings")),
             story=story and [StoryLine(**line) for line in story],
             client_bug=data.get("client_bug"),
             keys=data.get("keys"),

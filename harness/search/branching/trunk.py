@@ -77,7 +77,7 @@ class Trunk:
 
     def try_branch(self, plan: BranchPlan) -> RunTrace | Suspicion:
         """Continue a copy with the plan's faults. Return its trace if it passes. Raises ForkError."""
-        if not forking.CAN_FORK:
+        if not forking.CAN_FORK or self.spec.kafka_code is not None:  # a JVM cannot be forked
             return Trunk(self.spec)._advanced_to(plan)._branch(plan)
         tried: RunTrace | Suspicion = forking.run_in_fork(self._advanced_to(plan)._branch_in_fork, plan)
         return tried

@@ -14,6 +14,7 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.explanation import explain
 from fencepost.harness.checked_run.run import run
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
@@ -26,6 +27,7 @@ from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.simulation.execution.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
+from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import require_code
@@ -39,12 +41,13 @@ def shrink_run(
     progress: Callable[[Shrinker], None],
     jobs: int = 1,
     plugins: Sequence[Plugin] = (),
+    kafka_code: KafkaCode | None = None,
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
     rule: the rule that must stay broken; None means the first of the lowest layer.
     jobs: the number of processes.
-    plugins: those that the run names, with their code.
+    plugins, kafka_code: those that the run names, with their code.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     report = stored_report(run_directory)
@@ -55,7 +58,8 @@ def shrink_run(
         )
     rule, name = _rule(run_directory, report, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
-        spec = stored_spec(run_directory).with_plugins(plugins)
+        spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code)
+        check_kafka_code(spec)
         changes_in(spec.plugins)  # only to raise InputError for missing code
         check_plugins(spec.plugins, spec.schedule)
         require_code(spec.user_rules, str(run_directory))
@@ -166,6 +170,7 @@ def shrink_failures(
                     progress,
                     jobs,
                     campaign.config.spec.plugins,
+                    campaign.config.kafka_code,
                 )
             elif outcome.spec is not None:
                 shrunk[rule] = shrink_spec(outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)

@@ -5,9 +5,10 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.checked_run.controller_flaws import subjects_of
+from fencepost.harness.checked_run.kafka_code_checks import without_patch
+from fencepost.harness.checked_run.run import run_alone
+from fencepost.harness.results.runs.result import RunResult, Subject
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -27,7 +28,7 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     """Return the ids that the values of `--accept` stand for. Raises InputError."""
     if not names:
         return ()
-    if spec.flaws is None:
+    if spec.flaws is None and spec.kafka_code is None:
         raise InputError("--accept: the repaired model has no flaws to accept; add --as-released")
     release = exact_release(spec)
     simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated]
@@ -40,36 +41,45 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
 
 
 def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
-    """Return the gap that sets the run aside, or None if it still fails. Call `name_flaws` first, without reuse."""
-    subjects = _subjects(result)
-    if not accepted or result.verdict != INVALID or result.gaps or result.stopped_at is not None:
+    """Return the gap that sets the run aside, or None if it still fails. Call `name_flaws` first, without reuse.
+
+    With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
+    """
+    if not accepted or result.verdict != INVALID or result.stopped_at is not None:
         return None
-    traced = [result.flaws_by_rule.get(rule) for rule, _ in subjects]
-    if not all(flaws and set(flaws) <= set(accepted) for flaws in traced):
+    subjects, has_code = subjects_of(result.results), result.spec.kafka_code is not None
+    of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
+    traced = [of_code.get(subject, result.flaws_by_rule.get(subject[0], ())) for subject in subjects]
+    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
-    named = dict.fromkeys(flaw for flaws in traced for flaw in flaws or ())
-    if not _has_no_other_cause(result, accepted):
-        return None
-    return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
+    if result.gaps:
+        return result.gaps[0] if has_code else None
+    if None not in traced and _has_no_other_cause(result, subjects - of_code.keys(), accepted):
+        named = sorted({flaw for flaws in traced for flaw in flaws or ()})
+        return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
+    rules = joined(sorted({rule for rule, _ in subjects}))
+    why = f"it broke {rules}, and further runs did not show whether a known flaw is the only cause; shrink it"
+    return Gap(GapKind.NOT_CHECKED, why) if has_code else None
 
 
-def _subjects(result: RunResult) -> list[tuple[str, str | None]]:
-    """Return each broken rule with each partition, group or key on which it broke."""
-    return list(dict.fromkeys((violation.rule, violation.key) for violation in violations_of(result.results)))
+def _broken_by(spec: RunSpec) -> set[Subject]:
+    return subjects_of(run_alone(spec).results)
 
 
-def _has_no_other_cause(result: RunResult, accepted: Collection[str]) -> bool:
+def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:
     """Return whether nothing else in the run breaks the same rules: another flaw, a bug, a change or a setting.
 
     Attribution looks at rules. It does not tell apart two violations of one rule, or a cause from a shift in timing.
+    of_model: the violations that it has traced, as opposed to those of Kafka's own code.
     """
-    spec, subjects = result.spec, _subjects(result)
-    broken = {rule for rule, _ in subjects}
-    own = tuple(flaw for flaw in spec.flaws or () if flaw in accepted)
+    spec, broken = result.spec, {rule for rule, _ in of_model}
+    own = spec.flaws and tuple(flaw for flaw in spec.flaws if flaw in accepted)
     others = tuple(flaw for flaw in spec.flaws or () if flaw not in accepted)
     # A baseline has no shortcuts, so its timing would differ from that of a run without changes.
     released = replace(without_changes(spec) if change_names(spec.plugins) else spec, bugs=(), flaws=own)
-    if released != spec and not set(subjects) <= set(_subjects(run(released, is_one_of_many=True))):
+    if released != spec and not subjects_of(result.results) <= _broken_by(released):
+        return False
+    if of_model and result.header.different_decisions and not of_model <= _broken_by(without_patch(released)):
         return False
     # The repaired model has the flaws that checkers recognise, so their violations would recur.
     recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
@@ -78,7 +88,7 @@ def _has_no_other_cause(result: RunResult, accepted: Collection[str]) -> bool:
     controls = [replace(spec, flaws=others)]
     controls += [replace(spec, flaws=(), seed=spec.seed + shift) for shift in range(1, _REPAIRED_SEEDS)]
     for control in controls:
-        again = run(control, is_one_of_many=True)
-        if again.crash is not None or any(rule in broken - recognised for rule, _ in _subjects(again)):
+        again = run_alone(control)
+        if again.crash is not None or any(rule in broken - recognised for rule, _ in subjects_of(again.results)):
             return False
     return True

@@ -16,10 +16,12 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
+from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.checked_run.controller_flaws import is_known_for
+from fencepost.harness.checked_run.run import run_alone
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import rules, worst_first
 from fencepost.harness.results.violations.reported import violations_of
@@ -68,13 +70,20 @@ def name_flaws(
     `rule` is examined first, and then the other broken rules, the worst first. A rule is left out if it would need more
     shrinking than a run gets. `report` and `store_run` include the result.
     """
-    if result.spec.flaws is None or result.verdict == VALID or result.flaws_by_rule:
+    if result.verdict == VALID or result.flaws_by_rule:
         return
     recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
+    if result.spec.flaws is None:
+        unexplained = [broken for (broken, _), flaws in result.controller_flaws.items() if flaws == ()]
+        result.flaws_by_rule = {broken: (_LATE_END_TXN,) if broken in recognised else () for broken in unexplained}
+        result.flaws_by_rule |= _of_controller(result)
+        return
     whole, shrinkings = _Reruns(result.spec, result.end_us, hints.acts), 0
     # With a bug or a change of the user's, the same rule may well have another cause than in an earlier run.
     may_reuse = hints.earlier is not None and not result.spec.bugs and not change_names(result.spec.plugins)
-    broken = set(worst := _broken_rules(result))
+    may_reuse = may_reuse and not result.spec.has_patch
+    of_controller = _of_controller(result)
+    broken = set(worst := [other for other in _broken_rules(result) if other not in of_controller])
     for traced in sorted(worst, key=lambda other: other != rule):
         watch.begin(f"finding the flaw behind {traced}")
         named = list(dict.fromkeys(result.flaws_by_rule.values()))
@@ -92,6 +101,7 @@ def name_flaws(
         result.flaws_by_rule[traced] = flaws
     # A reused flaw is only likely. If another rule has needed a run of the repaired model, that run knows better.
     result.flaws_by_rule |= {other: () for other in whole.known_without_flaws if other in broken - recognised}
+    result.flaws_by_rule |= of_controller
 
 
 def _reused(
@@ -99,7 +109,7 @@ def _reused(
 ) -> tuple[str, ...]:
     """Return flaws that acted in this run and broke the rule in an earlier one, preferring those already `named`."""
     found = [flaws for other, flaws in earlier if other == rule and set(flaws) <= set(acted)]
-    here = [flaws for flaws in named if flaws in found or any(_is_known_for(flaw, rule) for flaw in flaws)]
+    here = [flaws for flaws in named if flaws in found or any(is_known_for(flaw, rule) for flaw in flaws)]
     return next(iter(here + found), ())
 
 
@@ -107,9 +117,12 @@ def _broken_rules(result: RunResult) -> list[str]:
     return rules(worst_first(violations_of(result.results)))
 
 
-def _is_known_for(flaw: str, rule: str) -> bool:
-    bug = all_entries()[flaw]
-    return rule in bug.rules + bug.also
+def _of_controller(result: RunResult) -> dict[str, tuple[str, ...]]:
+    """Return the rules all of whose violations come from known flaws in Kafka's own code, with those flaws."""
+    by_rule: dict[str, list[tuple[str, ...]]] = {}
+    for (rule, _), flaws in result.controller_flaws.items():
+        by_rule.setdefault(rule, []).append(flaws or ())
+    return {rule: tuple(dict.fromkeys(chain(*causes))) for rule, causes in by_rule.items() if all(causes)}
 
 
 def _flaws_behind(reruns: "_Reruns", rule: str) -> tuple[str, ...]:
@@ -162,7 +175,7 @@ class _Reruns:
         for seed in range(self.spec.seed, self.spec.seed + seeds):
             if (key := (frozenset(flaws), seed)) not in self._broken:
                 spec = replace(self.spec, seed=seed, flaws=tuple(flaws), doubted_flaws=())
-                self._broken[key] = _broken_rules(run(spec, is_one_of_many=True))
+                self._broken[key] = _broken_rules(run_alone(spec))
             if rule in self._broken[key]:
                 return True
         return False
@@ -174,7 +187,7 @@ class _Reruns:
 
     def known_cause(self, rule: str, seeds: int = 1) -> tuple[str, ...]:
         """Return a flaw that is known to break the rule, and here does so alone."""
-        suspects = [flaw for flaw in self.acted if _is_known_for(flaw, rule)]
+        suspects = [flaw for flaw in self.acted if is_known_for(flaw, rule)]
         cause = next((flaw for flaw in suspects if self.breaks(rule, [flaw], seeds)), None)
         return () if cause is None or self.breaks(rule, [], seeds) else (cause,)
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
@@ -109,11 +110,19 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         end_us=result.end_us,
         detected_early=result.stopped_at is not None,
         injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
-        harm=harm_of(violation, violations, result.events),
+        harm=harm_of(violation, violations, result.events) | _harm_of_patch(result, rule),
         subject=frozenset(scope.topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
         related=tuple(related),
     )
+
+
+def _harm_of_patch(result: RunResult, rule: str) -> set[str]:
+    """Return a mark if the baseline keeps the rule that long. A smaller run then cannot drift to a flaw of Kafka."""
+    if not result.spec.has_patch:
+        return set()
+    until_us = None if result.stopped_at is None else result.end_us + _LATER_US
+    return set() if SpecRun(without_patch(result.spec), [rule]).breaks(rule, until_us) else {"needs the patch"}
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):

@@ -75,8 +75,9 @@ class CaseRun:
 
     def _outcome(self, policy: StorePolicy) -> SeedOutcome:
         copied = None
-        # A plugin's change is compared with a baseline, which needs whole runs.
-        needs_whole_run = policy.keeps_all or change_names(self.beginning.spec.plugins) or not forking.CAN_FORK
+        # A plugin's change is compared with a baseline, which needs whole runs. A JVM cannot be forked.
+        can_fork = forking.CAN_FORK and self.beginning.spec.kafka_code is None
+        needs_whole_run = policy.keeps_all or change_names(self.beginning.spec.plugins) or not can_fork
         if self.fault is not None and self.heal_us is None and not needs_whole_run:
             try:
                 copied = forking.run_in_fork(self._in_copy, _begun(self.beginning))

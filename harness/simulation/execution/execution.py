@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
@@ -29,6 +29,7 @@ from fencepost.harness.simulation.execution.recovered import has_recovered, have
 from fencepost.harness.simulation.plugins.plugin import running
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, with_generated_cluster
+from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
 from fencepost.harness.simulation.spec.procedures.nemesis import RunNemesis
 from fencepost.harness.simulation.spec.shape_checks import reports_rebalances
@@ -67,6 +68,7 @@ from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
+from fencepost.model.controller.decisions import DecisionSource
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.mixed_cluster import MixedCluster
@@ -76,6 +78,9 @@ from fencepost.model.procedures.operator import Operator
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.injector import Injector
+
+if TYPE_CHECKING:
+    from fencepost.harness.kafka_code.deciding import CodeActivity
 
 #: The interval between checks for the end of the run, once the final reads have begun.
 _END_CHECK_US = 50_000
@@ -141,6 +146,7 @@ class Execution:
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
         spec = with_required_quorum(with_generated_cluster(in_stored_form(with_own_operations(spec), "the spec")))
+        check_kafka_code(spec)
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
         self.spec = complete(spec, config, self.phases)
@@ -161,6 +167,7 @@ class Execution:
         self.refusals = Counter[str]()
         # A campaign would otherwise repeat each failing run, only to learn which flaws have acted in it.
         self.acts = acts = Counter[type]() if acts is None and counts_refusals and spec.flaws else acts
+        self.code_activity: CodeActivity | None = None
         self.cluster = self._new_cluster(spec, config, self.refusals if counts_refusals else None, acts)
         self.operator = self.cluster.operator if isinstance(self.cluster, MigrationCluster) else None
         if self.spec.procedure is not None:
@@ -180,6 +187,8 @@ class Execution:
         if spec.plugins:
             self.header.update(plugins_in_header(spec, faults, self.cluster.composer.activity, is_one_of_many))
             watch_shared_state(spec.plugins, self.recorder)
+        if spec.kafka_code is not None:
+            self.header.update(Header(kafka_code=spec.kafka_code.to_data(), is_one_of_many=is_one_of_many))
         with self._running_plugins():
             self.cluster.start()
         self.injector.start()
@@ -200,7 +209,14 @@ class Execution:
         self, spec: RunSpec, config: EffectiveConfig, refusals: Counter[str] | None, acts: Counter[type] | None
     ) -> SimulatedCluster:
         """Build the simulated cluster. A run on real brokers overrides this."""
-        return make_cluster(spec, config, self.recorder, refusals, acts)
+        if spec.kafka_code is None:
+            return make_cluster(spec, config, self.recorder, refusals, acts)
+        from fencepost.harness.kafka_code.deciding import CodeActivity, KafkaSource
+
+        cluster = make_cluster(spec, config, self.recorder, refusals, acts, {DecisionSource: KafkaSource})
+        self.code_activity = cluster.simulation.shared(CodeActivity)
+        self.code_activity.start(spec.kafka_code)
+        return cluster
 
     def _plan_recovery(self, heal_us: int, longer_us: int = 0) -> None:
         """Move the heal and all later phases to this time, and make the recovery period longer."""
@@ -345,6 +361,8 @@ class Execution:
         self.header.refused_requests = dict(self.cluster.witness.refused)
         self.header.late_answers = sum(node.late_answers for node in self.cluster.servers.values())
         self.header.fired_faults = sorted(self.injector.fired)
+        if self.code_activity is not None:
+            self.header.update(self.code_activity.in_header())
 
     def _end_load(self) -> None:
         for client in self.cluster.clients:

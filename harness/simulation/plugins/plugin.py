@@ -15,6 +15,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.runtime.user_code import read_source
 from fencepost.harness.simulation.plugins.attributes import assigned_private_attributes
 from fencepost.harness.simulation.plugins.interrupts import naming_hung_line
@@ -171,10 +172,11 @@ def waived_rules(plugins: Iterable[Plugin]) -> list[str]:
     return sorted({rule for change in changes_in(plugins) for rule in getattr(change, "waives", ())})
 
 
-def changed_words(plugins: Iterable[Plugin]) -> str:
-    """Return what a headline adds for these plugins: " (model changed by FastCommit)", or nothing."""
+def changed_words(plugins: Iterable[Plugin], code: KafkaCode | None = None) -> str:
+    """Return what a headline adds for these plugins and Kafka's code: " (model changed by FastCommit)", or nothing."""
     names = ", ".join(change_names(plugins))
-    return f" (model changed by {names})" if names else ""
+    controller = f" (controller of {code.build.words})" if code else ""
+    return controller + (f" (model changed by {names})" if names else "")
 
 
 def other_code(stored: Sequence[Plugin], given: Sequence[Plugin]) -> list[str]:
@@ -222,9 +224,9 @@ def with_given(stored: Sequence[Plugin], given: Sequence[Plugin]) -> tuple[Plugi
     return (*plugins, *unused)
 
 
-def plugin_options(plugins: Iterable[Plugin]) -> str:
-    """Return the options that name these plugins in a command, each with a leading space."""
-    return "".join(f" --plugin {shlex.quote(plugin.file)}" for plugin in plugins)
+def plugin_options(plugins: Iterable[Plugin], code: KafkaCode | None = None) -> str:
+    """Return the options that name these plugins and Kafka's code in a command, each with a leading space."""
+    return "".join(f" --plugin {shlex.quote(plugin.file)}" for plugin in plugins) + (code.options if code else "")
 
 
 @contextmanager

@@ -57,6 +57,7 @@ def with_stored_run(
         "duration_us": duration_us,
         "user_rules": stored.user_rules,
         "plugins": stored.plugins,
+        "kafka_code": stored.kafka_code,
         "procedure": stored.procedure,
         "flaws": stored.flaws,
         "doubted_flaws": stored.doubted_flaws,
@@ -117,7 +118,7 @@ def with_generated_faults(generating: RunSpec, faults: list[Fault], source: str)
 
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
-    blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
+    blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={}, kafka_code=None)
     return replace(
         repaired(blank), workload=None, faults=None, workload_kind="", user_rules=(), plugins=(), procedure=None
     )

@@ -42,15 +42,22 @@ class ReleaseModel:
 
     flaws: how many were switched on.
     missing_fixes: how many fixes the run had, and the release lacks.
+    controller: the build of Kafka whose classes made the controller's decisions, if any.
     """
 
     release: str
     is_as_released: bool
     flaws: int
     missing_fixes: int
+    controller: str | None = None
 
     def words(self, option: str = "--as-released") -> str:
         """Describe the tested model in one line. option: how the user gets the other model."""
+        if self.controller is not None:
+            return (
+                f"the classes of {self.controller} decide on brokers, partitions, topics and settings; the rest of the "
+                f"controller, Raft and brokers are simulated, {'as released' if self.is_as_released else 'repaired'}"
+            )
         if not self.is_as_released:
             return f"repaired: {self.missing_fixes} fixes that Kafka {self.release} lacks (see {option})"
         others = f" (and {self.missing_fixes} not simulated)" if self.missing_fixes else ""
@@ -61,4 +68,5 @@ def model_of(spec: RunSpec, release: str | None = None) -> ReleaseModel:
     """Return the model that a spec tests. release: the user's, if the spec has only the nearest one."""
     release, switched_on = release or exact_release(spec), (*spec.bugs, *(spec.flaws or ()))
     fixes = sum(flaw.is_repaired and flaw.bug.bug_id not in switched_on for flaw in flaws_of(release, spec.mode))
-    return ReleaseModel(release, spec.flaws is not None, len(spec.flaws or ()), fixes)
+    controller = spec.kafka_code.build.words if spec.kafka_code else None
+    return ReleaseModel(release, spec.flaws is not None, len(spec.flaws or ()), fixes, controller)

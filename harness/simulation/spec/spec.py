@@ -12,6 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
@@ -103,6 +104,7 @@ class RunSpec:
     doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
     kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
     plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
+    kafka_code: the classes of Kafka that make the controller's decisions. Set it with `with_kafka_code`.
     """
 
     seed: int
@@ -133,6 +135,7 @@ class RunSpec:
     doubted_flaws: tuple[str, ...] = ()
     kafka_patch: int = 0
     plugins: Sequence[Any] = ()
+    kafka_code: KafkaCode | None = None
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -158,6 +161,34 @@ class RunSpec:
     def with_plugins(self, files: Iterable[str | Path | Plugin]) -> "RunSpec":
         """Return the spec with these plugins too. Each replaces its earlier version, such as that of a stored run."""
         return replace(self, plugins=with_given(self.plugins, load_plugins(files, "plugins")))
+
+    def with_kafka_code(
+        self,
+        code: str | Path | KafkaCode | None,
+        baseline: str | Path | None = None,
+        excluded: Sequence[str] = (),
+        version: str | None = None,
+    ) -> "RunSpec":
+        """Return the spec in which Kafka's own classes decide; unchanged for None. Raises InputError.
+
+        The arguments are those of --kafka-code, --kafka-baseline, --exclude-class and --kafka-version.
+        """
+        if code is None:
+            if baseline is not None or excluded:
+                raise InputError(f"{'--exclude-class' if excluded else '--kafka-baseline'}: needs --kafka-code")
+            return self
+        require_kraft(self)
+        if not isinstance(code, KafkaCode):
+            from fencepost.harness.kafka_code.builds import load_code
+
+            other, version = (None if one is None else str(one) for one in (baseline, version))
+            code = load_code(str(code), other, excluded, version, self.kafka_code)
+        return replace(self.with_release(code.release), kafka_code=code)
+
+    @property
+    def has_patch(self) -> bool:
+        """Whether Kafka's own code decides, and is compared with a baseline."""
+        return self.kafka_code is not None and self.kafka_code.baseline is not None
 
     @cached_property
     def schedule(self) -> tuple[Fault, ...]:
@@ -192,6 +223,8 @@ class RunSpec:
             own |= {"flaws": list(self.flaws), "doubted_flaws": list(self.doubted_flaws)}
         if self.plugins:
             own["plugins"] = [plugin.to_data() for plugin in self.plugins]
+        if self.kafka_code is not None:
+            own["kafka_code"] = self.kafka_code.to_data()
         if self.user_rules:
             own["user_rules"] = [rule.to_data() for rule in self.user_rules]
         return {
@@ -248,12 +281,18 @@ class RunSpec:
     @property
     def replay_command(self) -> str:
         """The command that repeats the run, without the run's directory."""
-        return f"fencepost replay{plugin_options(self.plugins)}"
+        return f"fencepost replay{plugin_options(self.plugins, self.kafka_code)}"
 
     @property
     def nodes(self) -> str:
         """A description of the cluster's nodes, for the terminal output."""
         return shape_words(self.mode, self.shape)
+
+
+def require_kraft(spec: RunSpec) -> None:
+    """Raise InputError unless the spec's mode can have Kafka's own code."""
+    if spec.mode != "kraft":
+        raise InputError(f"--kafka-code: only the KRaft controller can be Kafka's; use --mode kraft, not {spec.mode}")
 
 
 def plugin_info(spec: RunSpec, name: str) -> RunInfo:

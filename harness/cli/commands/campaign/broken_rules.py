@@ -23,7 +23,7 @@ def harm_words(campaign: Campaign) -> str:
     if broken.unexplained:
         words += f", {broken.unexplained} broke a mechanism without one"
     if campaign.config.accepted:
-        words += f"; {failed} not accepted" if failed else "; all accepted"
+        words += f"; {failed} not accepted" if failed else "; all accepted" * (not campaign.patch.has_unclear)
     return words
 
 

@@ -57,7 +57,8 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @Option(
     "--accept",
     Text("ID"),
-    "With --as-released, do not count the runs that fail only because of this flaw. `known` accepts all.",
+    "With --as-released or --kafka-code, do not count the runs that fail only because of this flaw. "
+    "`known` accepts all.",
     multiple=True,
 )
 @shared.BRANCHES.here(unset="0")

@@ -50,6 +50,8 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "sought": list(config.sought),
         "kernel_events": campaign.kernel_events,
     }
+    if config.kafka_code is not None:
+        of_model |= {"kafka_code": config.kafka_code.to_data(), "kafka_findings": campaign.patch.to_data()}
     output.print_json(campaign_data(campaign) | of_model)
 
 
@@ -144,12 +146,15 @@ def junit_cases(
             losses_by_design=outcome.excused,
             reasons=[outcome.reason or ""],
         )
-        name = f"{campaign.config.name} {outcome.name}{changed_words(campaign.config.plugins)}"
+        name = (
+            f"{campaign.config.name} {outcome.name}{changed_words(campaign.config.plugins, campaign.config.kafka_code)}"
+        )
         seconds = outcome.wall_seconds or outcome.cpu_seconds
         case = junit.case_of(name, report, replay_of(campaign, outcome), seconds, [*notes, *outcome.notes])
         case = case._replace(verdict=junit.SKIPPED) if campaign.config.sets_aside(outcome) else case
         minimal = [
-            f"minimal failure of {rule}: {output.replay_line(str(directory), plugins=campaign.config.plugins)}"
+            f"minimal failure of {rule}: "
+            + output.replay_line(str(directory), plugins=campaign.config.plugins, code=campaign.config.kafka_code)
             for rule, directory in shrunk.items()
             if directory is not None and rule in rules(outcome.violations)
         ]

@@ -56,7 +56,7 @@ from fencepost.nemesis.generators.selection import ALL
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
-    "plugins",
+    *(option.name for option in (shared.PLUGIN, *shared.KAFKA_CODE)),
     *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
     *("duration", "fault", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
 )
@@ -223,6 +223,8 @@ def add_verdict(
         f": {headline(campaign, smallest)}",
         hang=9,
     )
+    for label, lines in campaign.patch.rows():
+        screen.listed(label, lines, hang=2)
     if campaign.config.is_as_released:
         _add_failures_as_released(screen, campaign, smallest)
     else:
@@ -236,7 +238,7 @@ def add_verdict(
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
     add_table()
     add_comparison(screen, campaign.comparison, bool(campaign.count("invalid")), partial(_rerun, campaign))
-    if campaign.refuted_by_comparison():
+    if campaign.refuted_by_comparison() and campaign.config.plugins:
         screen.listed("plugin", [f'if this loss is intended, declare it with waives = ["{NO_MORE_LOSS}"]'])
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
@@ -391,7 +393,10 @@ def _add_unknown(screen: Screen, campaign: Campaign) -> None:
 def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
     """Return the text after the verdict. It names the broken rules in the order in which they are explained."""
     unchecked = guarantees.unchecked_words(campaign.conclusion().claims)
-    sentence, changed = _verdict_words(campaign, smallest), changed_words(campaign.config.plugins)
+    sentence, changed = (
+        _verdict_words(campaign, smallest),
+        changed_words(campaign.config.plugins, campaign.config.kafka_code),
+    )
     if loss := greater_loss_words(campaign.comparison):
         if not campaign.refuted_by_comparison():
             changed += f"; {loss}, as it declares"
@@ -440,7 +445,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
         return
     if config.accepted:
         return
-    if not config.seeds or (config.plugins and not config.spec.bugs):
+    if not config.seeds or ((config.plugins or config.kafka_code) and not config.spec.bugs):
         return
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
@@ -459,7 +464,9 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or the campaign itself."""
     if outcome.run_directory is not None:
-        return outcome.replay or output.replay_line(outcome.run_directory, plugins=campaign.config.plugins)
+        return outcome.replay or output.replay_line(
+            outcome.run_directory, plugins=campaign.config.plugins, code=campaign.config.kafka_code
+        )
     if (outcome.branches.tried and outcome.verdict != "valid") or outcome.case or not campaign.config.is_simulation:
         return typed_command()  # `run` has other faults
     spec = campaign.config.spec

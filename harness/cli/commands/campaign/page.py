@@ -83,7 +83,8 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     cluster = campaign.cluster
     overview.setup += [campaign_output.runs_words(campaign), *cluster.lines(with_generated=False)]
     if cluster.model is not None:
-        overview.setup.append(f"The model is {cluster.model.words()}")
+        overview.setup.append(f"{'In these runs,' if spec.kafka_code else 'The model is'} {cluster.model.words()}")
+    overview.setup += [f"{label.capitalize()}: {' '.join(lines)}" for label, lines in campaign.patch.rows()]
     if spec.plugins:
         files = joined(plugin.file for plugin in spec.plugins)
         overview.setup.append("; ".join([f"Plugin: {files}", *plugin_lines(campaign.conclusion().claims)]))

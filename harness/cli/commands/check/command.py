@@ -141,7 +141,11 @@ def _recheck(history: Path, options: CheckOptions) -> int:
     else:
         output.print_check(checked, options.verbose, options.report)
     report = checked.report
-    replay = output.replay_line(str(history), plugins=report.plugins) if history.is_dir() else typed_command()
+    replay = (
+        output.replay_line(str(history), plugins=report.plugins, code=report.kafka_code)
+        if history.is_dir()
+        else typed_command()
+    )
     write_junit(options.junit, "check", lambda: [case_of(str(history), report, replay, notes=checked.notes)])
     return EXIT_CODES[report.verdict]
 

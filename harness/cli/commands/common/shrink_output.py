@@ -62,7 +62,9 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
     """Print the minimal failure."""
     screen = Screen(verbose=verbose)
     screen.heading(
-        ("INVALID", output.COLOURS["invalid"]), f"  {shrunk.rule}", changed_words(shrunk.result.spec.plugins)
+        ("INVALID", output.COLOURS["invalid"]),
+        f"  {shrunk.rule}",
+        changed_words(shrunk.result.spec.plugins, shrunk.result.spec.kafka_code),
     )
     failure_of(shrunk).add_to(screen)
     screen.show()
@@ -72,7 +74,11 @@ def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
     violation = next(violation for violation in report_of(shrunk.result).violations if violation.rule == shrunk.rule)
     directory = shrunk.result.run_directory
-    replay = None if directory is None else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins)
+    replay = (
+        None
+        if directory is None
+        else output.replay_line(str(directory), plugins=shrunk.result.spec.plugins, code=shrunk.result.spec.kafka_code)
+    )
     size = sizes(shrunk.before, shrunk.after) + ("" if shrunk.finished else "; shrinking was cut short")
     return FailureSummary(
         violation, (), replay, directory, partial(_add_size, shrunk), shrunk=size, schedule=_fault_lines(shrunk)

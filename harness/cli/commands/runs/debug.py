@@ -10,32 +10,37 @@ from fencepost.harness.cli.options import (
     chosen_run,
 )
 from fencepost.harness.run_options.given import (
+    CodeOptions,
     VerdictOptions,
     reads,
 )
 
 if TYPE_CHECKING:
+    from fencepost.harness.kafka_code.choice import KafkaCode
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
-class DebugOptions(VerdictOptions):
+class DebugOptions(VerdictOptions, CodeOptions):
     run_dir: Path | None = None
 
 
 @click.command(short_help="Step through a stored run, forwards and back.")
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.PLUGIN
+@shared.declared(shared.PLUGIN, *shared.KAFKA_CODE)
 @reads(DebugOptions)
 def debug(options: DebugOptions) -> int:
     """Step forwards and back through a stored run (default: the latest).
 
     Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them.
     """
-    return open_session(chosen_run(options.run_dir, options.store), options.plugins)
+    from fencepost.harness.cli.commands.runs.given_code import given_code
+
+    run_dir = chosen_run(options.run_dir, options.store)
+    return open_session(run_dir, options.plugins, given_code(run_dir, options))
 
 
-def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = ()) -> int:
+def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: "KafkaCode | None" = None) -> int:
     """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.results.debugger.session import Session
     from fencepost.harness.results.debugger.stored_run import open_run
@@ -44,7 +49,7 @@ def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = ()) -> int:
     from fencepost.harness.runtime.text.printer import Printer
 
     with ProgressDisplay() as watch:
-        run = open_run(run_dir, watch, plugins)
+        run = open_run(run_dir, watch, plugins, kafka_code)
     session = Session(run, Printer(), ProgressDisplay)
     session.begin()
     return run_session(session)

@@ -1,4 +1,4 @@
-"""`fencepost replay` with other plugin code than the run was stored with: it shows whether the failure remains.
+"""`fencepost replay` with another plugin or build of Kafka than the run had: it shows whether the failure remains.
 
 That is how a fix is tried. The other code is another model, so the exit code is 0 only if the history is identical.
 """
@@ -11,6 +11,7 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.checked_run.explanation import explain
 from fencepost.harness.checked_run.run import run
+from fencepost.harness.kafka_code.choice import KafkaCode, other_build
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -35,17 +36,20 @@ from fencepost.histories.user_rule import require_code
 _CUT_SHORT = (GapKind.CRASH, GapKind.COMMAND_FAILED)
 
 
-def edits_since(run_directory: Path, plugins: Sequence[Plugin]) -> list[str]:
-    """Return a sentence on each plugin whose code the stored run did not have. Raises InputError."""
+def edits_since(run_directory: Path, plugins: Sequence[Plugin], code: KafkaCode | None) -> list[str]:
+    """Return a sentence on each plugin or build whose code the stored run did not have. Raises InputError."""
     report = stored_report(run_directory)
     if report.application is not None:
         raise InputError("--plugin: it is for simulated clients, and this is the run of an application; take it out")
-    return other_code(report.plugins, plugins)
+    return other_code(report.plugins, plugins) + other_build(report.kafka_code, code)
 
 
-def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool, verbose: bool) -> int:
+def replay_edited(
+    run_directory: Path, plugins: Sequence[Plugin], code: KafkaCode | None, as_json: bool, verbose: bool
+) -> int:
     """Run and check the stored spec with these plugins, print what became of its failure, and return the exit code."""
-    edits, spec = edits_since(run_directory, plugins), stored_spec(run_directory).with_plugins(plugins)
+    edits = edits_since(run_directory, plugins, code)
+    spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(code)
     require_code(spec.user_rules, str(run_directory))
     with ProgressDisplay() as watch:
         result = run(spec, watch=watch)
@@ -69,7 +73,9 @@ def replay_edited(run_directory: Path, plugins: Sequence[Plugin], as_json: bool,
         screen.listed("note", ["other timing alone can hide a failure, so run a campaign too"])
     if functions_in(plugins, "fault") or functions_in(plugins, "workload"):
         screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
-    screen.command("store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins)}")
+    screen.command(
+        "store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins, code)}"
+    )
     screen.show()
     return exit_code
 

@@ -14,6 +14,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, Name
 from fencepost.harness.run_options.given import (
+    CodeOptions,
     VerdictOptions,
     reads,
 )
@@ -32,11 +33,12 @@ RUN_APPLICATION = Option(
 )
 
 
-class ReplayOptions(VerdictOptions):
+class ReplayOptions(VerdictOptions, CodeOptions):
     run_dir: Path | None = None
     at: str | None = None
     interactive: bool
     pdb: bool
+    java_debugger: int | None = None
     runs_application: bool
 
 
@@ -48,7 +50,10 @@ class ReplayOptions(VerdictOptions):
 )
 @Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
 @Option("--pdb", FLAG, "For a run in virtual time: stop in the application's own code at the time of --at.")
-@shared.PLUGIN
+@declared(shared.PLUGIN, *shared.KAFKA_CODE)
+@Option(
+    "--java-debugger", click.IntRange(1, 65535), "Let Kafka's code wait for a debugger on this port.", metavar="PORT"
+)
 @declared(RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
@@ -56,6 +61,8 @@ def replay(options: ReplayOptions) -> int:
 
     Exit code 0 means identical. Your program is rerun only if the run used --virtual-time.
     """
+    from fencepost.harness.cli.commands.runs.given_code import given_code
+
     if options.pdb and (options.interactive or options.as_json):
         raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")
     if options.interactive and (options.at is not None or options.as_json):
@@ -63,14 +70,15 @@ def replay(options: ReplayOptions) -> int:
             f"--interactive: cannot be used with {'--json' if options.as_json else '--at; use `goto` instead'}"
         )
     run_dir = chosen_run(options.run_dir, options.store)
+    kafka_code = given_code(run_dir, options, options.java_debugger)
     if options.interactive:
-        return open_session(run_dir, options.plugins)
-    if options.plugins:
+        return open_session(run_dir, options.plugins, kafka_code)
+    if options.plugins or kafka_code:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since, replay_edited
 
-        shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin")
-        if (edits := edits_since(run_dir, options.plugins)) and options.at is None:
-            return replay_edited(run_dir, options.plugins, options.as_json, options.verbose)
+        shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin or --kafka-code")
+        if (edits := edits_since(run_dir, options.plugins, kafka_code)) and options.at is None:
+            return replay_edited(run_dir, options.plugins, kafka_code, options.as_json, options.verbose)
         remark(*(f"{edit}; this is the state with the new code" for edit in edits))
     from fencepost.harness.results.runs import replay as replays
     from fencepost.harness.results.terminal import output, replay_output
@@ -92,6 +100,7 @@ def replay(options: ReplayOptions) -> int:
                 None if options.at == "violation" else read_duration(options.at),
                 watch,
                 options.plugins,
+                kafka_code,
             )
         if options.as_json:
             output.print_json(replay_output.moment_data(moment))
@@ -99,7 +108,7 @@ def replay(options: ReplayOptions) -> int:
             replay_output.print_moment(moment)
         return EXIT_VALID
     with ProgressDisplay() as watch:
-        result = replays.replay(run_dir, watch, plugins=options.plugins)
+        result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
     if options.as_json:
         output.print_json(replay_output.replay_data(result))
     else:

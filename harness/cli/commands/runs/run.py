@@ -81,7 +81,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
     try:
         directory = str(run_report.store_run(result, options.store, not_modelled))
-        replay = output.replay_line(directory, plugins=spec.plugins)
+        replay = output.replay_line(directory, plugins=spec.plugins, code=spec.kafka_code)
         report.stored_at = StoredAt(directory, replay, report_failure(result, report))
     except StoreError as error:
         report.stored_at = StoredAt(None, replay := typed_command(), str(error))

@@ -16,7 +16,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import Name
 from fencepost.harness.run_options.given import (
     DEFAULT_STORE,
-    Options,
+    CodeOptions,
     reads,
 )
 from fencepost.harness.runtime.text.plain import remark
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
-class ShrinkOptions(Options):
+class ShrinkOptions(CodeOptions):
     run_dir: Path | None = None
     rule: str | None = None
     budget: int
@@ -49,11 +49,12 @@ class ShrinkOptions(Options):
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
-@declared(shared.PLUGIN, RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@declared(shared.PLUGIN, *shared.KAFKA_CODE, RUN_APPLICATION, shared.VERBOSE, shared.JSON)
 @reads(ShrinkOptions)
 def shrink(options: ShrinkOptions) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands.common import shrink_output
+    from fencepost.harness.cli.commands.runs.given_code import given_code
     from fencepost.harness.results.runs.replay import is_virtual
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
@@ -66,6 +67,7 @@ def shrink(options: ShrinkOptions) -> int:
         store = run_dir.resolve().parent
         store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
     check_store(store)
+    kafka_code = given_code(run_dir, options)
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.runs.virtual_runs import shrink_application
 
@@ -74,10 +76,10 @@ def shrink(options: ShrinkOptions) -> int:
             run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
         )
     shared.refuse(["runs_application"], "use it with a run in virtual time")
-    if options.plugins:
+    if options.plugins or kafka_code:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since
 
-        remark(*edits_since(run_dir, options.plugins))
+        remark(*edits_since(run_dir, options.plugins, kafka_code))
     with ProgressDisplay() as watch:
         shrunk = shrink_run(
             run_dir,
@@ -87,6 +89,7 @@ def shrink(options: ShrinkOptions) -> int:
             shrink_output.progress_callback(watch),
             options.jobs,
             options.plugins,
+            kafka_code,
         )
     if options.as_json:
         output.print_json(shrunk.to_data())

@@ -8,7 +8,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Outcome, St
 from fencepost.checkers.policy.causes import REASONS, reason_words
 from fencepost.checkers.suite.registry import RULES, find_rule
 from fencepost.harness.results.analysis.fault_roles import ROLES
-from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines, java_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.report.campaign.baseline import baseline_section
 from fencepost.harness.results.report.campaign.fencing_checks import describe_check
@@ -91,7 +91,7 @@ def _violation(violation: ReportedViolation, overview: Overview) -> dict[str, An
         "rule": violation.rule,
         "means": _statement(violation.rule, overview, violation.checker),
         "message": plain_message(violation.message),
-        "causes": [*flaw_lines([violation]), *change_lines([violation])],
+        "causes": [*flaw_lines([violation]), *change_lines([violation]), *java_lines([violation])],
         "steps": [step.to_data() for step in violation.shown_steps],
         "keys": violation.keys or [],
         "sources": violation.source_lines,

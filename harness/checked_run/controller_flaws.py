@@ -1,0 +1,127 @@
+"""Decides which violations of a run with Kafka's own code come from known flaws of its controller.
+
+A flaw explains a violation only if all of this holds:
+
+1. It has acted on the violation's partition or broker before (see `flaw_tracing`).
+2. The violation is gone when the same run gets the repaired decisions for that object.
+3. A patch has no part in it. Either the baseline has the same violation, or the flaw is known to do such harm and does
+   it without any later decision of the patch about that object.
+
+If only the first two hold, the cause is open.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import replace
+from functools import cache
+
+from fencepost.checkers.core.findings import Result
+from fencepost.harness.kafka_code.choice import Experiment
+from fencepost.harness.kafka_code.flaw_tracing import CONTROLLER, Act, controller_flaws
+from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.runs.result import FlawsBySubject, RunResult, Subject
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories.partition_names import topic_of
+from fencepost.model.bugs.catalogue import all_entries
+
+
+def in_experiment(spec: RunSpec, experiment: Experiment) -> RunSpec:
+    """Return the spec of an extra run with Kafka's code."""
+    assert spec.kafka_code is not None
+    return replace(spec, kafka_code=spec.kafka_code.in_experiment(experiment))
+
+
+def subjects_of(results: Iterable[Result]) -> set[Subject]:
+    """Return each broken rule with each partition, group or key on which it broke."""
+    return {(violation.rule, violation.key) for result in results for violation in result.violations}
+
+
+def is_known_for(flaw: str, rule: str) -> bool:
+    """Return whether the catalogue says that a flaw can break a rule."""
+    bug = all_entries()[flaw]
+    return rule in bug.rules + bug.also
+
+
+class FlawSearch:
+    """The search in one failed run.
+
+    acts: those of all known flaws in it.
+    usual: what the baseline breaks; without a patch, what the run breaks.
+    check: runs and checks another spec.
+    """
+
+    def __init__(
+        self,
+        execution: Execution,
+        results: Sequence[Result],
+        acts: Sequence[Act],
+        usual: Collection[Subject],
+        check: Callable[[RunSpec], RunResult],
+    ) -> None:
+        assert execution.code_activity is not None
+        spec = self._spec = execution.spec
+        self._activity, self._results, self._usual = execution.code_activity, results, usual
+        self._broken_in = cache(lambda experiment: subjects_of(check(in_experiment(spec, experiment)).results))
+        self._violations: dict[Subject, list[ReportedViolation]] = {}
+        for violation in violations_of(results):
+            self._violations.setdefault((violation.rule, violation.key), []).append(violation)
+        causes = Causes(execution.header, execution.recorder.events)
+        self._objects = {subject: _objects_of(first, causes) for subject, (first, *_) in self._violations.items()}
+        self._acts = {
+            subject: [act for act in acts if act.time_us <= first.time_us and self._concerns(subject, [act.object])]
+            for subject, (first, *_) in self._violations.items()
+        }
+
+    def flaws(self) -> FlawsBySubject:
+        """Return the flaws behind each violation."""
+        found: FlawsBySubject = dict.fromkeys(self._violations, ())
+        suspected = {subject: acts for subject, acts in self._acts.items() if acts}
+        likely = {
+            subject: [act for act in acts if is_known_for(act.flaw, subject[0])] or acts
+            for subject, acts in suspected.items()
+        }
+        objects = frozenset(act.object for acts in suspected.values() for act in acts)
+        # The repair of one flaw can lead the same partition into another, so the second attempt repairs all.
+        for suspects, repairs in (
+            (likely, frozenset(act.flaw for acts in likely.values() for act in acts)),
+            (suspected, frozenset(controller_flaws(self._activity.code.release))),
+        ):
+            for subject, acts in suspects.items():
+                if found[subject] == () and subject not in self._broken_in(
+                    Experiment(repairs=repairs, objects=objects)
+                ):
+                    flaws = tuple(dict.fromkeys(act.flaw for act in acts))
+                    found[subject] = flaws if self._is_only_cause(subject, acts) else None
+        return found
+
+    def _concerns(self, subject: Subject, objects: Iterable[str]) -> bool:
+        return any(one == CONTROLLER or one in self._objects[subject] or topic_of(one) == subject[1] for one in objects)
+
+    def _is_only_cause(self, subject: Subject, acts: Sequence[Act]) -> bool:
+        rule, differences = subject[0], self._activity.differences
+        kept = sum(len(violations) for other, violations in self._violations.items() if other[0] == rule)
+        if differences and kept < sum(result.counts.get(rule, 0) for result in self._results):
+            return False  # the objects of the other violations are not known
+        if subject in self._usual and self._spec.flaws is None:
+            return True
+        # A flaw's typical harm to an object brings the violations of other rules with it.
+        if not any(
+            is_known_for(act.flaw, other[0]) and act in others for other, others in self._acts.items() for act in acts
+        ):
+            return False
+        from_us, until_us = acts[-1].time_us, self._violations[subject][-1].time_us
+        later = (one for time_us, objects in differences if from_us <= time_us <= until_us for one in objects)
+        return (
+            subject in self._usual
+            or (is_known_for(acts[-1].flaw, rule) and not self._concerns(subject, later))
+            or subject in self._broken_in(Experiment(baseline_from_us=from_us))
+        )
+
+
+def _objects_of(violation: ReportedViolation, causes: Causes) -> set[str]:
+    """Return a violation's partition, or else the partitions and the broker on which it depends."""
+    scope = causes.scope(violation)
+    if violation.key is not None and violation.key in scope.partitions:
+        return {violation.key}
+    return {*scope.partitions, f"broker {violation.node}"}

@@ -1,0 +1,132 @@
+"""Which code of Kafka a run uses, as a part of its spec. Only names and digests are stored."""
+
+import re
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple, Self
+
+from fencepost.histories.errors import InputError
+from fencepost.histories.values import LIST_OF_TEXTS, OBJECT, TEXT, FieldReader, or_null
+
+
+def is_version(name: str) -> bool:
+    """Return whether a value of --kafka-code names a release, and not a path."""
+    return re.fullmatch(r"[0-9]+\.[0-9]+(\.[0-9]+)?", name) is not None
+
+
+@dataclass(frozen=True, slots=True)
+class Build:
+    """Compiled classes of Kafka.
+
+    name: a release, or a path as the user gave it. A path is only shown.
+    entries: the user's jars and folders, in the order of the class path. A stored run has none.
+    release: the release whose jars follow them, if any.
+    stamp: covers the sizes and times of the user's files, so that a rebuild during a command is noticed.
+    """
+
+    name: str
+    digest: str
+    entries: tuple[str, ...] = ()
+    release: str | None = None
+    stamp: str = field(default="", repr=False)
+
+    @property
+    def words(self) -> str:
+        """Its path, or "Kafka 4.4.0"."""
+        return f"Kafka {self.name}" if is_version(self.name) else self.name
+
+    def to_data(self) -> dict[str, str]:
+        return {"name": self.name, "digest": self.digest}
+
+    @classmethod
+    def from_data(cls, data: object, where: str) -> Self:
+        """Read the result of `to_data`. Raises InputError."""
+        reader = FieldReader(data, where, "a build of kafka_code")
+        name, digest = reader.take("name", TEXT), reader.take("digest", TEXT)
+        reader.finish()
+        return cls(name, digest, release=name if is_version(name) else None)
+
+
+class Experiment(NamedTuple):
+    """How an extra run differs from the run that it examines. Such a run is never stored.
+
+    baseline_from_us: from this time on, the baseline decides.
+    traces: the Python controller is asked too, to see where known flaws act.
+    repairs, objects: where one of these flaws acts on one of these objects, the repaired Python controller decides.
+    """
+
+    baseline_from_us: int | None = None
+    traces: bool = False
+    repairs: frozenset[str] = frozenset()
+    objects: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class KafkaCode:
+    """The classes that make the controller's decisions. With a baseline, they are a patch.
+
+    release: the one that the rest of the cluster simulates, and whose known flaws apply.
+    excluded: patterns of the changed classes that need not run.
+    debug_port: the JVM of `build` waits there for a debugger.
+    """
+
+    build: Build
+    release: str
+    baseline: Build | None = None
+    excluded: tuple[str, ...] = ()
+    debug_port: int | None = None
+    experiment: Experiment = field(default_factory=Experiment)
+
+    @property
+    def options(self) -> str:
+        """The options that a stored run needs again, each with a leading space."""
+        builds = {"--kafka-code": self.build}
+        if self.baseline is not None and not is_version(self.baseline.name):
+            builds["--kafka-baseline"] = self.baseline
+        return "".join(f" {flag} {shlex.quote(build.name)}" for flag, build in builds.items())
+
+    def require_paths(self) -> None:
+        """Raise InputError if only a stored run names one of the paths."""
+        if any(build and not build.entries and not build.release for build in (self.build, self.baseline)):
+            raise InputError(f"the run needs a build of Kafka, and a stored run loads no path; add{self.options}")
+
+    def in_experiment(self, experiment: Experiment) -> Self:
+        """Return the code for an extra run, which stops at no breakpoint."""
+        return replace(self, experiment=experiment, debug_port=None)
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the field `kafka_code` of a spec, a header and a result."""
+        return {
+            "build": self.build.to_data(),
+            "release": self.release,
+            "baseline": self.baseline and self.baseline.to_data(),
+            "excluded": list(self.excluded),
+        }
+
+    @classmethod
+    def from_data(cls, data: object, where: str) -> Self | None:
+        """Read the result of `to_data`, or None. Raises InputError."""
+        if data is None:
+            return None
+        reader = FieldReader(data, where, "kafka_code")
+        build, release = Build.from_data(reader.take("build", OBJECT), where), reader.take("release", TEXT)
+        baseline, excluded = reader.take("baseline", or_null(OBJECT), None), reader.take("excluded", LIST_OF_TEXTS, [])
+        reader.finish()
+        if not is_version(release):
+            raise InputError(f"{where}: kafka_code: the release must be a version such as 4.4.0")
+        return cls(build, release, None if baseline is None else Build.from_data(baseline, where), tuple(excluded))
+
+
+def kafka_code_in(header: Mapping[str, Any]) -> KafkaCode | None:
+    """Return the code that a history's header names. Raises InputError."""
+    return KafkaCode.from_data(header.get("kafka_code"), "the stored run")
+
+
+def other_build(stored: KafkaCode | None, given: KafkaCode | None) -> list[str]:
+    """Return a sentence if the given code is not that of a stored run."""
+    if given is None or (stored is not None and stored.build.digest == given.build.digest):
+        return []
+    if stored is not None and stored.build.name == given.build.name:
+        return [f"{given.build.words} has changed since this run was stored"]
+    return [f"{given.build.words} takes the place of {stored.build.words if stored else 'the simulated controller'}"]
