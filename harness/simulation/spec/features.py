@@ -15,6 +15,7 @@ from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import Stressed
 from fencepost.nemesis.generators.registry import ROUND, SINGLE_SEED
+from fencepost.nemesis.generators.themes import Theme, theme_of
 from fencepost.nemesis.kinds.store import STORE_KINDS
 
 
@@ -116,6 +117,7 @@ def features_of(mode: Mode, seed: int) -> list[Feature]:
         feature
         for feature, one_in in _ONE_IN[mode].items()
         if Stream(place // one_in, feature.name).below(one_in) == place % one_in
+        or (feature == Feature.TRANSACTIONS and theme_of(seed) == Theme.PRODUCER)
     ]
 
 

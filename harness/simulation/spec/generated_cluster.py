@@ -38,6 +38,7 @@ from fencepost.harness.simulation.spec.setting_ranges import (
     SHARE_VALUES,
     SINGLE_COPY_VALUES,
     SMALL_RANGES,
+    THEME_SETTINGS,
     TIERING_VALUES,
     TOMBSTONE_RANGES,
     TRANSACTION_RANGES,
@@ -70,6 +71,7 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 from fencepost.nemesis.generators.selection import ALL
+from fencepost.nemesis.generators.themes import Theme, theme_of
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 
 #: The source of a generated setting. It is stored in `spec.json`.
@@ -160,6 +162,13 @@ def given_producer_properties(spec: RunSpec) -> dict[str, str]:
     return {name: value for name, value in spec.producer_properties.items() if spec.sources.get(name) != GENERATED}
 
 
+def theme_in(spec: RunSpec) -> Theme | None:
+    """Return the theme of the spec's seed, if the seed chooses the cluster, the workload and any kind of fault."""
+    is_generated = spec.draws_cluster and spec.faults is None and spec.workload is None and spec.procedure is None
+    has_brokers = spec.shape.brokers >= min(_BROKERS)[0]
+    return theme_of(spec.seed) if is_generated and has_brokers and ALL in spec.draw_from.split(",") else None
+
+
 def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpec:
     """Return the spec with the cluster of its seed, if `draws_cluster` is set and nothing else fixes the cluster.
 
@@ -172,7 +181,7 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
         return spec
     rng = Stream(spec.seed, "cluster")
     brokers = rng.weighted(_BROKERS)
-    combined = rng.chance(1, 8)  # each controller is a broker too
+    combined = rng.chance(1, 8) and theme_in(spec) is None  # each controller is a broker too
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
     features = features_of(spec.mode, spec.seed)
     if Feature.LARGE_QUORUM in features:
@@ -199,10 +208,10 @@ def _with_large_quorum(shape: Shape, spec: RunSpec) -> Shape:
 
 
 def _has_own_consumers(spec: RunSpec) -> bool:
-    """Return whether the user, a bug or the workload decides which consumers the run has."""
+    """Return whether the user, a bug, the theme or the workload decides which consumers the run has."""
     old = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     given = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
-    return bool(old or given) or uses_transactions(spec)
+    return bool(old or given) or uses_transactions(spec) or theme_in(spec) == Theme.CONSUMER
 
 
 def expires_offsets(spec: RunSpec) -> bool:
@@ -211,7 +220,8 @@ def expires_offsets(spec: RunSpec) -> bool:
 
 
 def _is_fragile(spec: RunSpec) -> bool:
-    if functions_in(spec.plugins, "fault"):  # it may cause an outage, which Kafka does not survive with such settings
+    # These may cause an outage, which Kafka does not survive with such settings.
+    if functions_in(spec.plugins, "fault") or theme_in(spec):
         return False
     return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
 
@@ -269,6 +279,9 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
                 name: value for name, value in {**impatient, _AUTO_COMMIT: "true"}.items() if name not in fixed
             }
         servers |= {name: value for name, value in coordinators.items() if name not in needed}
+    if theme := theme_in(spec):
+        servers, ensemble = _suited_to_theme(servers), _suited_to_theme(ensemble)
+        consumers = {} if theme == Theme.CONSUMER else consumers
     configures_groups = any(name in consumers or name in spec.consumer_properties for name in (_PROTOCOL, _STRATEGY))
     tests_coordinators = uses_transactions(spec) or configures_groups
     if tests_coordinators and _BALANCES not in needed and Stream(spec.seed, "balance").chance(1, 2):
@@ -282,6 +295,10 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         zookeeper_properties=ensemble,
         sources=dict.fromkeys((*release, *servers, *consumers, *producers, *ensemble), GENERATED),
     )
+
+
+def _suited_to_theme(settings: dict[str, str]) -> dict[str, str]:
+    return {name: value for name, value in settings.items() if not name.startswith(THEME_SETTINGS)}
 
 
 def _server_settings(spec: RunSpec, rng: Stream, one_in: int, needed: dict[str, str]) -> dict[str, str]:

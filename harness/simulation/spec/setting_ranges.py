@@ -67,6 +67,14 @@ SERVER_RANGES: dict[str, Ranges] = {
     "zk": {**_EVERY_MODE, **_ZK},
     "migration": {**_EVERY_MODE, **_KRAFT, **_ZK},
 }
+#: A seed with a theme keeps the defaults of the settings that begin like this. They decide which requests are sent,
+#: how soon a role moves, and when a held request is given up.
+THEME_SETTINGS = (
+    *("controller.quorum.", "controller.socket.", "controlled.shutdown.", "broker.session.", "broker.heartbeat."),
+    *("initial.broker.", "request.timeout.", "replica.fetch.wait.", "replica.fetch.backoff.", "inter.broker."),
+    *("group.initial.", "group.coordinator.rebalance.", "zookeeper.session.", "fencepost.zookeeper.client."),
+    *("tickTime", "minSessionTimeout", "maxSessionTimeout"),
+)
 #: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
 COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (30, 1000)}
 #: Small segments, and a broker that looks for expired ones often.

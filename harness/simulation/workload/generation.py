@@ -47,6 +47,7 @@ from fencepost.harness.simulation.workload.procedure import one_period_of, with_
 from fencepost.harness.simulation.workload.procedure_faults import fault_around_step
 from fencepost.harness.simulation.workload.quiet_end import falling_quiet
 from fencepost.harness.simulation.workload.share_groups import SHARE_GROUPS, ShareOperations
+from fencepost.harness.simulation.workload.themes import opening_of, with_opening
 from fencepost.harness.simulation.workload.tiered_storage import TieredOperations
 from fencepost.harness.simulation.workload.transactions import PIPELINE, with_transactions
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
@@ -122,6 +123,10 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
         added += generate_plugin_faults(spec, timing)
+        if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
+            # An episode that hits the cluster's first start would spoil the theme.
+            generated = faults_after(generated, opening.now_us - 1, named_kinds(kinds))
+            added += opening.faults
         first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
         numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
         faults = schedule_data(without_excluded([*generated, *numbered], kinds))
@@ -224,6 +229,8 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
     if uses_tiered_topics(spec):
         tiering = TieredOperations(stream("tiered"), spec.shape, _replication_factor(spec, config), times)
         workload = tiering.added_to(workload)
+    if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
+        workload = with_opening(workload, opening)
     return suited_to_settings(with_final_reads(workload, spec.shape.clients, times), spec, config)
 
 
@@ -327,6 +334,13 @@ def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, .
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
     """Return the input of the fault generators: when faults may begin, their targets, and the timeouts to outlast."""
+    timing = _whole_timing(spec, config, times)
+    opening = opening_of(spec, config, timing)
+    return timing if opening is None else replace(timing, begin_us=opening.now_us)
+
+
+def _whole_timing(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
+    """Return the timing of the whole fault phase, including the seed's theme."""
     kafka = config.kafka
     # A migration has ZooKeeper servers and KRaft controllers. Even seeds aim at the first, odd seeds at the second.
     on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)

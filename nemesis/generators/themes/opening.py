@@ -1,0 +1,65 @@
+"""Collects the faults and operations of a theme, in the order of their times."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.histories.workload import Op
+from fencepost.nemesis.core.events import FAULT_BEGAN, SENT
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.sequences.kraft import HERE, Target
+
+
+class Opening:
+    """The part of a run before its random faults.
+
+    brokers: their ids, in random order. There are at least three.
+    beat_us: enough time for a healthy cluster to apply a change.
+    now_us: when the next fault or operation is due; in the end, when the theme is over.
+    """
+
+    def __init__(self, rng: RandomSource, timing: FaultTiming, brokers: Sequence[int]) -> None:
+        self.rng, self.timing, self.brokers = rng, timing, rng.shuffled(list(brokers))
+        self.beat_us = timing.fetch_timeout_us // 2
+        self.now_us = timing.begin_us + rng.below(self.beat_us)
+        self.faults: list[Fault] = []
+        self.operations: list[Op] = []
+
+    def wait(self, beats: int = 1, more_us: int = 0) -> None:
+        self.now_us += beats * self.beat_us + more_us
+
+    def inject(self, fault: Fault, at: Trigger | None = None) -> str:
+        """Add a fault that begins now, or at the next occurrence of a point. Return its name."""
+        name = f"theme/{len(self.faults) + 1}"
+        self.now_us += 1
+        if at is None:
+            self.faults.append(replace(fault, name=name, at_us=self.now_us))
+        else:
+            self.faults.append(replace(fault, name=name, at_point=at if at.after else replace(at, from_us=self.now_us)))
+        return name
+
+    def hold(
+        self,
+        message: str,
+        duration_us: int,
+        sender: Target | None = None,
+        receiver: int | None = None,
+        until: Trigger | None = None,
+    ) -> str:
+        """Hold the next message of this type, and return the name of that fault."""
+        sent = Trigger(SENT + message, on=sender, peers=None if receiver is None else (receiver,))
+        return self.inject(Fault("hold-message", duration_us, target=HERE, until=until), sent)
+
+    def perform(self, client: int, operation: Op) -> None:
+        self.now_us += 1
+        self.operations.append(operation | Op(at_us=self.now_us, client=client))
+
+
+def after(name: str, delay_us: int = 0) -> Trigger:
+    """Return the trigger for the beginning of the fault with this name."""
+    return Trigger(FAULT_BEGAN, delay_us=delay_us, after=name)
+
+
+def node(node_id: int) -> Target:
+    return {"role": "node", "id": node_id}
