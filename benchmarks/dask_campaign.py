@@ -36,21 +36,13 @@ _SPEC = RunSpec(seed=0, draws_cluster=True)
 
 
 @cache
-def _real_outcome(branches: int) -> SeedOutcome:
-    return simulate_seed(
-        CampaignConfig(SimulatedSeeds(_SPEC, branches=branches), 0, 1, 1, Path(), is_remote=True),
-        0,
-        Guidance(),
-        branches,
-    )
+def _real_outcome() -> SeedOutcome:
+    return simulate_seed(CampaignConfig(SimulatedSeeds(_SPEC), 0, 1, 1, Path(), is_remote=True), 0, Guidance())
 
 
 def trivial_seed(item: Task) -> SeedOutcome:
-    """Return an outcome of the real size at no cost. With branches, it has the states that are not common."""
-    seed_run = item.case.perform
-    outcome = _real_outcome(seed_run.branches)
-    states = tuple(state for state in outcome.states if state not in seed_run.guidance.common)
-    return for_parent(seed_run.config, replace(outcome, seed=item.number, states=states))
+    """Return an outcome of the real size at no cost."""
+    return for_parent(item.case.perform.config, replace(_real_outcome(), seed=item.number))
 
 
 def measure(config: CampaignConfig, make_pool: MakePool) -> tuple[Campaign, float]:
@@ -115,28 +107,23 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
             f"{dask_rate / local_rate:.2f} (target {TARGET_RATIO}); a run takes {run_s:.2f} CPU-seconds",
             flush=True,
         )
-        cores = []
         with (
             _separate_cluster(Path(store)) as address,
             DaskCluster.connect(address, 1, code_version, lambda _: None) as cluster,
         ):
             cluster.count_workers = lambda: None  # type: ignore[method-assign]
             cluster.threads = TARGET_CORES  # as many outstanding tasks as on such a cluster
-            for name, branches in (("plain", 0), ("branching", 16)):
-                for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
-                    started_s = time.process_time()
-                    measure(
-                        replace(config, seeds=number, subject=SimulatedSeeds(_SPEC, branches)),
-                        lambda jobs, _: cluster.pool(jobs, trivial_seed),
-                    )
-                client_rate = results / (time.process_time() - started_s)
-                cores.append(client_rate * run_s)
-                print(
-                    f"{results} trivial tasks, {name}: the client takes {client_rate:,.0f} results a CPU-second, "
-                    f"enough for {cores[-1]:,.0f} cores",
-                    flush=True,
-                )
-    return dask_rate / local_rate >= TARGET_RATIO and cores[0] >= TARGET_CORES
+            for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
+                started_s = time.process_time()
+                measure(replace(config, seeds=number), lambda jobs, _: cluster.pool(jobs, trivial_seed))
+            client_rate = results / (time.process_time() - started_s)
+            cores = client_rate * run_s
+            print(
+                f"{results} trivial tasks: the client takes {client_rate:,.0f} results a CPU-second, "
+                f"enough for {cores:,.0f} cores",
+                flush=True,
+            )
+    return dask_rate / local_rate >= TARGET_RATIO and cores >= TARGET_CORES
 
 
 if __name__ == "__main__":

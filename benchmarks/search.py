@@ -9,7 +9,7 @@ With --property, it compares a campaign with the README's property test, without
 one of the four invariants. The test has as many examples as fit into the time.
 
 With --sweep, it compares seeds with `campaign --sweep` on those bugs. The last column is a search that gives half of
-the time to each, in turns. With --sweep and --branches, it compares branches with the sweep on all known bugs.
+the time to each, in turns.
 """
 
 import argparse
@@ -71,7 +71,7 @@ def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
     if options.sweep:
         seeds = search(bug_id, options.first, options.branches or 0, options.seconds)
         swept = search(bug_id, options.first, 0, options.seconds, sweeps=True)
-        return [seeds, swept] if options.branches else [seeds, swept, _in_turns(seeds, swept, options.seconds)]
+        return [seeds, swept, _in_turns(seeds, swept, options.seconds)]
     if options.property:
         tested = Search(*property_search(all_bugs()[bug_id], options.first, options.seconds))
         return [search(bug_id, options.first, options.branches or 0, options.seconds), tested]
@@ -80,13 +80,11 @@ def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
 
 def _columns(options: argparse.Namespace) -> list[str]:
     if options.sweep:
-        return ["branches", "sweep"] if options.branches else ["plain", "sweep", "half each"]
+        return ["seeds", "sweep", "half each"]
     return ["campaign", "property"] if options.property else ["plain", "branches"]
 
 
 def _candidates(options: argparse.Namespace) -> list[str]:
-    if options.sweep and options.branches:
-        return list(all_bugs())
     if not options.sweep and not options.property:
         return [bug_id for bug_id in all_bugs() if bug_id.startswith(_PUBLISHED)]
     rules = {
@@ -120,7 +118,7 @@ def main() -> None:
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
     parser.add_argument("--branches", type=int, help="for each seed (default: 16 for unusual seeds)")
     parser.add_argument("--property", action="store_true", help="compare a campaign with a property test")
-    parser.add_argument("--sweep", action="store_true", help="compare seeds, or branches, with the sweep")
+    parser.add_argument("--sweep", action="store_true", help="compare seeds with the sweep")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
     bug_ids = options.bug_ids or _candidates(options)

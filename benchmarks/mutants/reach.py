@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from benchmarks.mutants.mutations import GUARD, Mutant
+from benchmarks.mutants.pairs import Pair, missing_pairs
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import run_forked
 from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
@@ -22,7 +23,6 @@ from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.search.branching.pairs import Pair, missing_pairs
 from fencepost.harness.simulation.spec.spec import RunSpec
 
 _PACKAGES = ("raft", "controller", "metadata", "broker", "zookeeper", "zk_controller", "zk_broker", "migration")

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, NamedTuple
 
-from fencepost.harness.search.branching.pairs import PairTracer
+from benchmarks.mutants.pairs import PairTracer
 from fencepost.model.kernel.process import Process
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.raft.thread import Deadline, RaftThread

@@ -156,15 +156,6 @@ class CheckerSet:
             results if self._failure is None else [*results, _crashed("suite", ClaimKind.COMPLETE_RUN, self._failure)]
         )
 
-    def passes_as_prefix(self) -> bool:
-        """Finish a history that was cut short, and return whether no checker has found a violation or crashed.
-
-        Call this instead of `finish`.
-
-        The final reads and the recovery are missing, so claims stay open, and this is no verdict.
-        """
-        return not any(result.violations or result.crashed for result in self.finish())
-
     def release(self) -> None:
         """Free the checkers' state after `finish`. It has cycles, which the cycle collector frees much more slowly."""
         for group in self._groups:

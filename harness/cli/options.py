@@ -229,7 +229,7 @@ TIME_LIMIT = Option(
 )
 GUIDE = Option("--guide", Choice(["coverage"]), "An earlier way to switch --branches on.", hidden=True)
 BRANCHES = Option(
-    "--branches", IntRange(0, 16), "Make N copies of each run, and inject extra faults during their failovers."
+    "--branches", IntRange(0, 16), "Repeat each run N times, each with one more fault at a step of a failover."
 )
 KEEP = Option("--keep", Choice(["failures", "all"]), "Which runs to store.", default="failures")
 SHRINK = Option(

@@ -4,7 +4,7 @@ This is `fencepost bugs hunt`, a test of Fencepost itself. A known bug of Kafka 
 and a campaign runs one seed after another until one of the rules that must catch the bug is broken. That failure is
 then shrunk to few faults and operations.
 
-The campaign is the one that users run, except that branches, the copies of a run with further faults, are tried only on
+The campaign is the one that users run, except that branches, the copies of a run with one more fault, are tried only on
 request. It does not know which bug is on, but adds the settings, workload and opt-in kinds of fault that the bug needs.
 With several first seeds there is one search for each, and the median counts (of two, the shorter).
 """

@@ -1,7 +1,7 @@
 """The result of one seed of a campaign.
 
 It is small enough to be sent between processes, and is stored as one line of the campaign's journal, from which an
-interrupted campaign resumes. A branch is a copy of the seed's run that goes on with further faults.
+interrupted campaign resumes. A branch is a copy of the seed's run with one more fault.
 """
 
 import json
@@ -48,7 +48,7 @@ class SeedOutcome:
     notes: what the run did not test, a line each.
     faults: the run's schedule, if the campaign tests something other than the model, such as a program. That system
         under test (the campaign's subject) chooses the format.
-    states: the ids of the states that it or its branches reached, and that were not common.
+    states: the ids of the states that it reached, if `--guide coverage` learns from this seed.
     branches: those that were tried. If one has failed, the verdict, violations, claims and directory are its own.
     refusals: how often each fencing check of the run refused something, also in branches.
     unstored: why the run or its report could not be stored, or None.

@@ -1,8 +1,8 @@
-"""A worker's part of a campaign on the simulated cluster: run one seed, search near it, and store the failures.
+"""A worker's part of a campaign on the simulated cluster: run one seed, try its branches, and store the failures.
 
-1. The seed's own run is simulated and checked. A `Tracer` notes its handovers, such as changes of leader.
-2. If it has not failed and the campaign's `Guidance` picks it, the `Explorer` tries branches: copies of the run that
-   get further faults at a handover.
+1. The seed's own run is simulated and checked.
+2. If it has not failed and the campaign's `Guidance` picks it, its branches run: each repeats the run with one more
+   fault during one of its failovers.
 3. The runs to keep, by default those that did not pass, are written to the store.
 
 The campaign gets back a `SeedOutcome`: the verdict and statistics, what the run was to show (`claims`), and why it
@@ -15,6 +15,9 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.plugin_checks import SEEDS_PER_REPETITION
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.kafka_code.findings import CodeFindings
@@ -23,15 +26,18 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.search.branching.explorer import Explored, Explorer, worths
-from fencepost.harness.search.branching.rarity import Guidance
-from fencepost.harness.search.branching.trace import Tracer
+from fencepost.harness.search.branching.cases import branch_cases
+from fencepost.harness.search.branching.rarity import Guidance, state_ids
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.shrinking.acceptance import acceptance_of
 from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
+from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.errors import StoreError
+
+#: A branch can displace a fault of its seed, or end before the first write. The seed's own run has tested those.
+_BY_CHANCE = (*OF_GENERATED_FAULTS, GapKind.IDLE_WORKLOAD, GapKind.FAULT_MISSED)
 
 
 def simulate_seed(
@@ -49,20 +55,16 @@ def simulate_seed(
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
-        tracer = Tracer(run.execution) if branches else None
         result = run.result(repeats=(seed - config.first) % SEEDS_PER_REPETITION == 0)
         name_flaws(result, hints=Hints(run.execution.acts, earlier_flaws))
         outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
-        if tracer is not None and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
-            trace = tracer.finish()
-            outcome.states = tuple(sorted(worths(trace).keys() - guidance.common))
-            if guidance.is_worth_branches(frozenset(worths(trace))):
-                explorer = Explorer(
-                    result.spec, trace, guidance.common, lambda spec: SpecRun(spec, sought, is_search=True).result()
-                )
-                outcome = _with_branches(config, outcome, explorer.explore(branches))
+        if branches and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
+            states = state_ids(result.events, outcome.refusals)
+            outcome.states = tuple(sorted(states)) if guidance.least_unusual is None else ()
+            if guidance.is_worth_branches(states):
+                outcome = _with_branches(config, outcome, run.execution, branches)
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)
@@ -102,13 +104,21 @@ def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOut
     return outcome if gap is None else outcome.undecided([gap])
 
 
-def _with_branches(config: CampaignConfig, outcome: SeedOutcome, explored: Explored) -> SeedOutcome:
+def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution, number: int) -> SeedOutcome:
     """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
-    outcome.branches, outcome.states = explored.counts, tuple(sorted(explored.states))
-    outcome.refusals.update(explored.refusals)
-    if (failure := explored.failure) is None:
-        # With a gap, a branch has no result, for example because its process died.
-        return outcome if explored.gap is None else outcome.undecided([explored.gap])
+    for case, spec in branch_cases(own, number):
+        run = SpecRun(spec, config.sought if config.search_only else None, is_search=True)
+        result = run.result()
+        outcome.refusals.update(run.execution.refusals)
+        outcome.branches.handovers[case.failover.handover.value] += 1
+        outcome.branches.finished += len(own.spec.schedule) in injected_faults(result.events)
+        if not result and not (result.verdict == "unknown" and is_by_chance(result.gaps, _BY_CHANCE)):
+            outcome.branches.failed += 1
+            return _with_failed_branch(config, outcome, result)
+    return outcome
+
+
+def _with_failed_branch(config: CampaignConfig, outcome: SeedOutcome, failure: RunResult) -> SeedOutcome:
     name_flaws(failure)
     failed = replace(outcome, verdict=failure.verdict, gaps=list(failure.gaps), claims=list(failure.claims))
     failed.violations, failed.branch = report_of(failure, config.not_modelled).violations, failure

@@ -1,7 +1,6 @@
 """The simulated cluster as the subject of a campaign. Each case runs the same spec with another seed.
 
-A seed may try *branches*: copies of its run that go on with further faults, in search of rare protocol states. `Rarity`
-learns which states are common. It uses only much lower seeds for that, and a seed waits until those are counted.
+A seed may try *branches*: cases of the sweep in its own run. `Rarity` says which seeds do.
 """
 
 from collections.abc import Iterator, Sequence
@@ -29,7 +28,7 @@ class SimulatedSeeds(SystemUnderTest):
     """The system under test of `fencepost campaign`: the simulated cluster with simulated clients.
 
     spec: what every seed runs. Its own seed is ignored.
-    branches: how many copies of each seed's run are continued with further faults.
+    branches: how many cases of the sweep each seed's run gets.
     plain_seeds: the number of seeds at the start that get no branches (see `Rarity`). With 0, every seed gets branches.
     """
 

@@ -2,7 +2,7 @@
 
 It compares four lists with the campaign's totals: the fencing checks of the simulated servers, such as the refusal of
 a stale epoch; the kinds of fault; the rules of the checkers; and the clients' operations. A branch is a copy of a
-seed's run that goes on with further faults. Branches count only for the fencing checks.
+seed's run with one more fault. Branches count only for the fencing checks.
 """
 
 from typing import NamedTuple

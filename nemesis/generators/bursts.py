@@ -1,4 +1,4 @@
-"""Bursts: episodes with many faults within a few timeouts. Branches use them, as do runs with `FaultTiming.stressed`.
+"""Bursts: episodes with many faults within a few timeouts. Runs with `FaultTiming.stressed` use them.
 
 Most episodes wait for a timeout, and the simulation spends that time on heartbeats. A restart or an admin request
 changes the cluster at once. So a burst is cheap to simulate, and each change meets the unfinished work of earlier ones.

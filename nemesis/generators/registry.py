@@ -1,6 +1,6 @@
 """The registry of generators, and the weights of all episodes, groups and kinds.
 
-Campaigns, their branches and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
+Campaigns and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
 table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks another.
 
 A *group* is the nodes that run one protocol. A *general* episode works on any group, and a *sequence* is a scripted one

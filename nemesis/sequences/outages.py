@@ -23,7 +23,7 @@ def with_outage(faults: Sequence[Fault], rng: RandomSource, timing: FaultTiming,
     """
     partition = timing.partitions[0]
     session_us = timing.session_timeout_us
-    begin_us = rng.between(timing.begin_us, (timing.begin_us + timing.end_us) // 3)
+    begin_us = rng.between(timing.begin_us, max(timing.begin_us, (timing.begin_us + timing.end_us) // 3))
     behind_us = rng.between(2 * session_us, 4 * session_us)
     is_unclean = rng.chance(2, 5)
     outage_us = begin_us + behind_us + (0 if is_unclean else rng.between(session_us // 2, session_us))

@@ -1,4 +1,4 @@
-"""The abstract protocol states that a run reached. The branching search looks for rare ones.
+"""The abstract protocol states that a run reached. `--guide coverage` looks for rare ones.
 
 A state is a short string without ids, times or offsets. So two runs that did the same to different nodes reach the same
 states. Examples:

@@ -1,1 +1,1 @@
-"""The branching search: copy a run at a failover or a rebalance, and continue each copy with further faults."""
+"""`--branches N`: cases of the sweep in a seed's own run."""

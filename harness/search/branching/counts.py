@@ -1,8 +1,4 @@
-"""How many branches were tried, and how far they were checked.
-
-A branch is a copy of a seed's run that goes on with further faults. It begins at a handover: a moment at which a role,
-such as that of a leader, passes on. Most branches are cut short, to save time.
-"""
+"""How many branches were tried, and what became of them."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -13,11 +9,11 @@ from fencepost.histories.text.plurals import count
 
 @dataclass(slots=True)
 class BranchCounts:
-    """How many branches, or copies of a run with further faults, a seed or a campaign has tried.
+    """How many branches, or copies of a run with one more fault, a seed or a campaign has tried.
 
     handovers: their number by the kind of handover at which they began.
-    finished: those that ran to the end with all checks. The others say nothing about recovery or the final reads.
-    nested: those that continued a branch with a rare state.
+    finished: those whose own fault was injected, and that got all checks.
+    nested: always 0, except in the results of releases before 0.7.
     failed: those that decided their seed's verdict.
     """
 
@@ -39,7 +35,8 @@ class BranchCounts:
 
     def words(self) -> str:
         """Return the counts as a line for the terminal."""
-        return f"{count(self.tried, 'extra run')} aimed at failovers ({self.finished:,} to the end)"
+        missed = f" ({self.tried - self.finished:,} did not fire)" if self.finished < self.tried else ""
+        return f"{count(self.tried, 'extra run')} aimed at failovers{missed}"
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `branches` of `--json`."""

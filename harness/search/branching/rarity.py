@@ -1,25 +1,17 @@
-"""Which protocol states a campaign has seen often. Branches that reach others get more of its time.
+"""`--guide coverage`: gives branches only to the seeds whose runs reach unusual protocol states.
 
-A campaign simulates many seeds in parallel. A branch is a copy of one seed's run with further faults, and a state is a
-short text for a situation in the protocol. The campaign tells each seed which states are common, so that it can prefer
-the branches that reach others.
-
-Workers finish in any order. If a seed used all results so far, it would depend on their speed. So it uses only those up
-to `last_known_seed`, and waits for them: in a campaign from 0, seed 100 uses the seeds 0 to 25. A campaign thus has the
-same result with any number of workers.
-
-`--guide coverage` goes for breadth first, because plain seeds find common mistakes sooner. The first seeds get no
-branches, and show what is usual. A later seed gets them if its own run is as unusual as the most unusual of those.
+The campaign's first seeds get no branches, and show what is usual. A later seed gets them if its own run is as unusual
+as the most unusual of those. It waits for all of the first seeds, so the result is the same with any number of workers.
 """
 
 import zlib
-from collections import Counter, deque
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Sequence
 from typing import NamedTuple
 
-#: A run influences only seeds that are at least this much higher. The distance grows to three quarters of the seeds so
-#: far, up to `MOST_LAG`. That many runs can be in progress at once.
-LAG, MOST_LAG = 16, 2048
+from fencepost.harness.results.analysis.states import states as states_in
+from fencepost.histories.event import Event
+
 #: A state that this many seeds have reached is common.
 COMMON_SEEDS = 3
 #: Such a campaign begins with this many plain seeds. One seed takes about a second, or three in a migration.
@@ -29,15 +21,13 @@ _ONE_IN = 13
 
 
 class Guidance(NamedTuple):
-    """What a seed's worker needs to know of earlier seeds, to decide whether and where to try branches.
+    """What a seed's worker needs to know of earlier seeds, to decide whether to try branches.
 
-    common: the ids of the protocol states that the campaign has often seen.
     usual: the states that the campaign's first seeds, which get no branches, have often reached.
     least_unusual: the seed gets branches if its own run reaches at least this many states outside `usual`. With None it
         gets no branches.
     """
 
-    common: frozenset[int] = frozenset()
     usual: frozenset[int] = frozenset()
     least_unusual: int | None = 0
 
@@ -53,70 +43,42 @@ def default_plain_seeds(seeds: int | None, time_limit_s: float | None = None) ->
     return min(_PLAIN_SEEDS, seeds // 2)
 
 
-def last_known_seed(first: int, seed: int) -> int:
-    """Return the highest seed whose result can influence this one, in a campaign that begins at `first`."""
-    return seed - min(max(LAG, (seed - first) * 3 // 4), MOST_LAG)
-
-
-def state_ids(states: Iterable[str]) -> frozenset[int]:
-    """Return a number for each state. Numbers keep the messages to the workers small."""
-    return frozenset(zlib.crc32(state.encode()) for state in states)
+def state_ids(events: Sequence[Event], refusals: Counter[str]) -> frozenset[int]:
+    """Return a number for each state of a run, and for each fencing check that has refused something in it."""
+    return frozenset(zlib.crc32(state.encode()) for state in (*states_in(events), *+refusals))
 
 
 class Rarity:
-    """Learns which protocol states are common in a campaign.
+    """Learns from a campaign's first seeds which protocol states are usual.
 
-    Its memory is bounded: states contain no ids, times or offsets, so there is only a limited number of them.
     first: the campaign's first seed.
-    plain_seeds: the number of seeds at the start that get no branches. Later seeds are mostly chosen for branches by
-        how unusual their run is. With 0, every seed gets branches.
+    plain_seeds: the number of seeds at the start that get no branches. With 0, every seed gets branches.
     """
 
     def __init__(self, first: int, plain_seeds: int = 0) -> None:
-        self._plain_seeds = plain_seeds
+        self._first, self._plain_seeds = first, plain_seeds
         #: The states of each plain seed, and what follows from all of them.
         self._plain: list[Sequence[int]] = []
         self._selective = Guidance()
-        self._first = self._next_seed = first
-        #: The states of the seeds from `_next_seed` on. They are known, but too recent to have an influence.
-        self._recent: deque[Sequence[int]] = deque()
-        self._seeds_by_state = Counter[int]()
-        self._common = frozenset[int]()
 
     def add(self, states: Sequence[int]) -> None:
-        """Take the states that the next seed and its branches have reached."""
-        self._recent.append(states)
+        """Take the states that the next seed has reached."""
         if len(self._plain) < self._plain_seeds:
             self._plain.append(states)
             if len(self._plain) == self._plain_seeds:
                 self._selective = _selective(self._plain)
-        # Count what is old enough by now, so that `_recent` stays short.
-        self.common(self._next_seed + len(self._recent))
 
     def awaited(self, seed: int) -> int:
         """Return the highest seed that must have been added before this one starts."""
         last_plain = self._first + self._plain_seeds - 1
-        return self._first - 1 if seed <= last_plain else max(last_plain, last_known_seed(self._first, seed))
+        return self._first - 1 if seed <= last_plain else last_plain
 
     def guidance(self, seed: int) -> Guidance:
-        """Return the `Guidance` for a seed. Call it in seed order, once the seeds up to `awaited(seed)` are added."""
+        """Return the `Guidance` for a seed, once the seeds up to `awaited(seed)` are added."""
         turn = seed - self._first - self._plain_seeds
         if turn < 0:
             return Guidance(least_unusual=None)
-        return (self._selective if turn % _ONE_IN else Guidance())._replace(common=self.common(seed))
-
-    def common(self, seed: int) -> frozenset[int]:
-        """Return the states that count as common when this seed runs.
-
-        Call it in seed order, once the seeds up to `awaited(seed)` are added.
-        """
-        while self._recent and self._next_seed <= self.awaited(seed):
-            states = self._recent.popleft()
-            self._next_seed += 1
-            self._seeds_by_state.update(states)
-            if added := [state for state in states if self._seeds_by_state[state] == COMMON_SEEDS]:
-                self._common = self._common.union(added)
-        return self._common
+        return self._selective if turn % _ONE_IN else Guidance()
 
 
 def _selective(plain: Sequence[Sequence[int]]) -> Guidance:

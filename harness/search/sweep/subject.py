@@ -12,13 +12,13 @@ from fencepost.harness.results.report.campaign.summary import run_name
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState, FailoverGrid, StepRow, SweepGrid
 from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.cases import Case, Round, SystemInfo
+from fencepost.harness.search.failovers.catalogue import FAILOVERS, with_chosen_workload
+from fencepost.harness.search.failovers.plan import case_names, sweep_cases, swept_kinds
+from fencepost.harness.search.failovers.tracing import TracedFailover, trace_failover, trace_schedule
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.search.sweep.failovers import FAILOVERS, with_chosen_workload
 from fencepost.harness.search.sweep.performing import Beginning, CaseRun
-from fencepost.harness.search.sweep.plan import case_names, sweep_cases, swept_kinds
-from fencepost.harness.search.sweep.tracing import TracedFailover, trace_failover, trace_schedule
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL

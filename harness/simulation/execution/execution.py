@@ -8,7 +8,7 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
@@ -425,12 +425,8 @@ class Execution:
 
     def _load_clients(self) -> None:
         """Prepare the clients before the start. A run with real applications overrides this."""
-        self.load_clients(self.spec.operations)
-
-    def load_clients(self, workload: Iterable[Op]) -> None:
-        """Give the clients their operations. Until the heal, others at the same times may replace future ones."""
         by_client: dict[int, list[Op]] = {}
-        for operation in workload:
+        for operation in self.spec.operations:
             by_client.setdefault(operation.client, []).append(operation)
         for index, client in enumerate(self.cluster.clients):
             client.load(by_client.get(index, []))

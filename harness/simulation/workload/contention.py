@@ -31,7 +31,7 @@ _TOPICS = (EXTRA_TOPICS[1], EMPTY_TOPIC)
 
 
 class Contention:
-    """Generates the bursts of concurrent operations of one run or branch."""
+    """Generates the bursts of concurrent operations of one run."""
 
     def __init__(self, rng: Stream, shape: Shape, config: EffectiveConfig, timing: FaultTiming) -> None:
         self._rng, self._timing, self._clients = rng, timing, shape.clients
@@ -57,12 +57,25 @@ class Contention:
             operations += self.bursts(lambda _: self._invalid, self.moments_us(faults, 1))
         return sorted(operations, key=attrgetter("at_us"))
 
-    def in_metadata(self) -> Contested:
+    def of_administrators(self, moments_us: Sequence[int], has_records: bool) -> Operations:
+        """Return bursts on two objects of the metadata at each time. has_records: clients may write to the topic."""
+        topic = self._rng.choice(_TOPICS) if has_records else EMPTY_TOPIC
+        operations = [self._objects.creation(topic, 1) | Op(at_us=self._from_us, client=0)]
+        for moment_us in moments_us:
+            for topic_weight in (6, 0):
+                operations += self.bursts(self.in_metadata([topic], topic_weight), [moment_us])
+        return operations
+
+    def in_metadata(self, topics: Sequence[str] = _TOPICS, topic_weight: int = 6) -> Contested:
         """Choose a topic, an ACL resource or a quota entity, and return the generator of its operations."""
         rng, objects = self._rng, self._objects
         resource = rng.choice((f"topic:{EMPTY_TOPIC}", f"group:{NAME}"))
         entity = rng.choice((f"user:{NAME}", f"user:{NAME}", f"client:{NAME}", "user:"))
-        choices = (objects.topic, rng.choice(_TOPICS), 6), (objects.acls, resource, 1), (objects.entity, entity, 1)
+        choices = (
+            (objects.topic, rng.choice(topics), topic_weight),
+            (objects.acls, resource, 1),
+            (objects.entity, entity, 1),
+        )
         return rng.weighted([(partial(generate, name), weight) for generate, name, weight in choices])
 
     def in_partition(self, partition: str) -> Contested:

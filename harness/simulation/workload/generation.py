@@ -126,7 +126,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
             # An episode that hits the cluster's first start would spoil the theme.
             generated = faults_after(generated, opening.now_us - 1, named_kinds(kinds))
-            added += opening.faults
+            added = [*opening.faults, *added]
         first_draws = max((fault.draws or 0 for fault in generated), default=-1) + 1
         numbered = [replace(fault, draws=draws) for draws, fault in enumerate(added, first_draws)]
         faults = schedule_data(without_excluded([*generated, *numbered], kinds))

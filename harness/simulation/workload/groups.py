@@ -87,6 +87,14 @@ def with_lasting_members(
     return sorted([*staying, *added], key=lambda operation: operation.at_us)
 
 
+def brief_rebalance(rng: Stream, config: EffectiveConfig, times: Phases, at_us: int, client: int) -> Operations:
+    """Return an episode after which a client's group rebalances without waiting for a session to expire."""
+    lives = _MemberLives(rng, client + 1, config, times, mixes=False)
+    if config.consumer.is_used or rng.chance(1, 2):  # The consumer before Kafka 0.9 cannot unsubscribe.
+        return [lives.successor(at_us, client, Op(), "leave")]
+    return lives.absence(at_us, client)
+
+
 class _MemberLives:
     """Generates episodes: short series of operations that make a group rebalance.
 
@@ -133,7 +141,7 @@ class _MemberLives:
     def _member(self, at_us: int, client: int, own: Op) -> Op:
         return Op(at_us=at_us, client=client) | membership(client) | own
 
-    def _successor(self, at_us: int, client: int, settings: Op, restart: str) -> Op:
+    def successor(self, at_us: int, client: int, settings: Op, restart: str) -> Op:
         """Return a poll that first replaces the client's consumer. `restart` is "leave" or "crash"."""
         topics = Op(topics=self._topics()) if self._rng.chance(1, 2) else Op()
         return self._member(at_us, client, Op("poll", restart=restart) | topics | settings)
@@ -165,7 +173,7 @@ class _MemberLives:
 
     def replacement(self, at_us: int, client: int) -> Operations:
         settings = self._rng.choice([Op(), *self._others])
-        return [self._successor(at_us, client, settings, self._rng.weighted((("leave", 3), ("crash", 1))))]
+        return [self.successor(at_us, client, settings, self._rng.weighted((("leave", 3), ("crash", 1))))]
 
     def visit(self, at_us: int, client: int) -> Operations:
         instance = f"visitor-{client}" if self._rng.chance(1, 4) else None
@@ -186,8 +194,6 @@ class _MemberLives:
         self._rolled[group] = not is_back
         restarts = []
         for member in self._rng.shuffled(self._members_of(client)):
-            restarts.append(
-                self._successor(at_us, member, Op() if is_back else self._rng.choice(self._others), "leave")
-            )
+            restarts.append(self.successor(at_us, member, Op() if is_back else self._rng.choice(self._others), "leave"))
             at_us += self.gap_us()
         return restarts

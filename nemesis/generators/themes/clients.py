@@ -4,9 +4,9 @@ from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.transaction_steps import Flush, Send
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.themes.opening import Opening, after, node
-from fencepost.nemesis.sequences.kraft import hit_by
+from fencepost.nemesis.sequences.kraft import HERE, hit_by
 
 #: So many clients are needed.
 CLIENTS = 6
@@ -70,7 +70,8 @@ def fenced_producer(opening: Opening) -> None:
         opening.perform(successor, start)
         opening.wait(3)
     pause_us = opening.timing.session_timeout_us + 8 * beat_us
-    held = opening.hold("WriteTxnMarkersRequest", pause_us + 2 * beat_us)
+    markers = Fault("hold", pause_us + 2 * beat_us, target=HERE, others="brokers", direction="out")
+    held = opening.inject(markers, Trigger("sent:WriteTxnMarkersRequest"))
     opening.perform(3, transaction)
     opening.inject(Fault("pause", pause_us, target=hit_by(held)), after(held))
     opening.wait(3, pause_us)

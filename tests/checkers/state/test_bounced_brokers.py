@@ -4,7 +4,7 @@ import pytest
 from partition_history import PartitionHistory
 
 from fencepost.harness.checked_run.run import run
-from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
+from fencepost.harness.search.failovers.catalogue import FAILOVERS, run_around
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.nemesis.core.faults import Fault

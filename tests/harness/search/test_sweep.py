@@ -2,7 +2,6 @@
 
 import json
 import pickle
-from collections import Counter
 from dataclasses import replace
 from itertools import islice
 
@@ -19,15 +18,18 @@ from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import ThisProcess
 from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.failovers import tracing
+from fencepost.harness.search.failovers.catalogue import FAILOVERS, run_around
+from fencepost.harness.search.failovers.plan import swept_kinds
+from fencepost.harness.search.failovers.purposes import kind_of_znode
+from fencepost.harness.search.failovers.tracing import trace_failover
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.search.sweep import subject, tracing
-from fencepost.harness.search.sweep.failovers import FAILOVERS, run_around
-from fencepost.harness.search.sweep.plan import swept_kinds
+from fencepost.harness.search.sweep import subject
 from fencepost.harness.search.sweep.subject import FailoverSweep
-from fencepost.harness.search.sweep.tracing import trace_failover
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
@@ -83,15 +85,59 @@ def injection_of(spec, fault):
         pytest.param("migration", "takeover quorum-leader rollback", marks=pytest.mark.soak),
     ],
 )
-def test_every_failover_of_a_mode_happens_and_any_prefix_has_them_all(mode, names):
+def test_every_failover_of_a_mode_happens_and_unseen_kinds_of_step_come_first(mode, names):
     sweep = FailoverSweep(replace(DEFAULT, mode=mode, seed=1))
     assert [failover.name for failover in sweep.failovers] == names.split()
     assert sweep.untested(len(sweep.cases)) is None
     assert len({case.name for case in sweep.cases}) == len(sweep.cases)
     assert {case.fault.kind for case in sweep.cases if case.fault} == set(swept_kinds("all", mode))
-    totals = Counter(case.failover.name for case in sweep.cases)
-    tenth = Counter(case.failover.name for case in sweep.cases[: len(sweep.cases) // 10])
-    assert all(abs(tenth[name] - total / 10) <= 3 for name, total in totals.items())
+    tried = [(case.step_kind, case.fault.kind) for case in sweep.cases if case.fault]
+    for keys in (tried, [kind for kind, _ in tried]):
+        assert set(keys[: len(set(keys))]) == set(keys)
+
+
+@pytest.mark.slow
+def test_a_failover_on_zookeeper_has_a_step_for_each_operation_and_meets_busy_clients():
+    failover = trace_failover(FAILOVERS["zk"][1], replace(DEFAULT, mode="zk"))
+    kinds = " | ".join(step.kind for step in failover.steps)
+    for purpose in ("SetData /brokers/topics/*/partitions/*/state", "Delete /admin/delete_topics/*"):
+        assert f"ClientRequest ({purpose})" in kinds
+        assert f"ClientReply ({purpose})" in kinds
+    during = [one for one in failover.spec.operations if abs(one.at_us - failover.times.begin_us) < 100_000]
+    assert {one.client for one in during} == set(range(6))
+    assert any(one.restart == "leave" or one.f == "unsubscribe" for one in during)
+
+
+@pytest.mark.parametrize(
+    ("path", "kind"),
+    [
+        ("/controller", "/controller"),
+        ("/config/topics/orders", "/config/topics/*"),
+        ("/isr_change_notification/isr_change_0000000007", "/isr_change_notification/*"),
+        ("/consumers/billing/offsets/orders/0", "/consumers/*/offsets/*/*"),
+    ],
+)
+def test_the_kind_of_a_znode_has_no_name_of_an_object(path, kind):
+    assert kind_of_znode(path) == kind
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "spec",
+    [
+        RunSpec(0, shape=Shape(1, 1)),
+        RunSpec(
+            1, "zk", consumer_config={"offsets.storage": "zookeeper", "fencepost.offsets.zookeeper.fencing": "true"}
+        ),
+        RunSpec(2, consumer_properties={"group.protocol": "consumer"}),
+        RunSpec(3, properties={"allow.everyone.if.no.acl.found": "false"}),
+    ],
+)
+def test_the_clients_of_a_sweep_suit_a_described_cluster(spec):
+    failover = trace_failover(BROKER_RESTART, spec)
+    check_spec(failover.spec, "the failover")
+    assert failover.steps
+    assert run(failover.spec).verdict == "valid"
 
 
 def test_the_steps_are_the_messages_and_fsyncs_of_the_election(traced):
@@ -305,7 +351,7 @@ def test_a_failure_of_a_forked_case_is_stored_as_an_ordinary_spec(scheduled, tmp
         (("--runs", 3), "--runs: a sweep has its own cases"),
         (("--branches", 3), "--branches: a sweep has its own cases"),
         (("--duration", "1m"), "--duration: each run of a sweep lasts as long as its failover"),
-        (("--clients", 5), "--clients: a sweep has its own three clients"),
+        (("--clients", 5), "--clients: a sweep has its own six clients"),
         (("--faults", "flap"), "--faults 'flap': in this mode a sweep has kill, "),
         (("--faults", "expire-session"), "in this mode a sweep has"),
     ],

@@ -133,7 +133,6 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     run_options = build_spec(options.first, options, is_campaign=True)
-    # A branch is a copy of a seed's run that goes on with further faults.
     branches = shared.branches_asked(options.branches, options.guide)
     if branches and run_options.spec.faults is not None:
         option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
@@ -165,7 +164,7 @@ def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
             ["duration"], "each run of a sweep lasts as long as its failover; leave it out, or add --schedule"
         )
         if not spec.workload_kind:
-            shared.refuse(["clients"], "a sweep has its own three clients; leave it out, or add --workload")
+            shared.refuse(["clients"], "a sweep has its own six clients; leave it out, or add --workload")
     # A sweep would refuse the --faults that a note on a bug advises.
     notes = tuple(note for note in run_options.notes if note not in bug_notes(spec))
     notes += tuple(sweep_bug_notes(spec))

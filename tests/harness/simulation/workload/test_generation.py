@@ -2,6 +2,7 @@
 
 from functools import cache, partial
 
+from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_transactions
 from fencepost.harness.simulation.spec.timing import phases
@@ -48,7 +49,9 @@ def test_only_a_version_1_that_the_seed_chose_gets_a_new_producer_for_each_trans
 
 
 def test_after_a_seed_has_fallen_quiet_nothing_changes_a_group_or_a_producer() -> None:
-    spec = next(cluster(seed) for seed in range(100) if uses_transactions(cluster(seed)) and quiet_us(cluster(seed)))
+    # The episodes of other features may outlast the quiet time.
+    plain = (cluster(seed) for seed in range(1000) if features_of("kraft", seed) == [Feature.TRANSACTIONS])
+    spec = next(filter(quiet_us, plain))
     from_us, whole = quiet_us(spec), completed(spec)
     assert all(fault.get("at_us", fault.get("at_point", {}).get("from_us")) < from_us for fault in whole.faults)
     later = [one for one in whole.workload if one["at_us"] >= from_us and one.get("quiet") != "service"]

@@ -1,9 +1,10 @@
 """The cases of a sweep: one for each step and each fault that applies to it."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.search.sweep.tracing import Step, TracedFailover
+from fencepost.harness.search.failovers.tracing import Step, TracedFailover
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
@@ -29,12 +30,19 @@ def swept_kinds(selection: str, mode: Mode) -> tuple[str, ...]:
     return tuple(kind for kind in kinds if kind in named)
 
 
+def allowed_kinds(kinds: Sequence[str]) -> tuple[str, ...]:
+    """Return those of these kinds of fault that a sweep has."""
+    named = {_SYNONYMS.get(kind, kind) for kind in kinds}
+    return tuple(kind for kind in _KINDS if kind in named)
+
+
 class SweepCase(NamedTuple):
     """One fault at one step of a failover. Without a fault, it is the failover alone."""
 
     name: str
     failover: TracedFailover
     fault: Fault | None = None
+    step_kind: str = ""
 
     @property
     def heal_us(self) -> int | None:
@@ -79,16 +87,25 @@ def _cases_of(failover: TracedFailover, kinds: Sequence[str]) -> Iterator[SweepC
                 seen.add(name)
                 duration_us = 0 if kind in _INSTANT else times.brief_us if kind in _CRASHES else times.long_us
                 fault = Fault(kind, duration_us, at_point=step.trigger, target=dict(HERE), draws=draws)
-                yield SweepCase(name, failover, fault)
+                yield SweepCase(name, failover, fault, step.kind)
 
 
 def sweep_cases(failovers: Sequence[TracedFailover], kinds: Sequence[str], seed: int) -> list[SweepCase]:
-    """Return all cases. Each run without a further fault comes first; any prefix of the rest is an even sample."""
-    rng, placed = Stream(seed, "sweep order"), list[tuple[float, SweepCase]]()
+    """Return all cases. Each run without a further fault comes first, and then unseen kinds of step.
+
+    So a short sweep hits every kind of step once, then each kind with its other faults, and only then the same kind on
+    other nodes and in other failovers.
+    """
     alone: list[SweepCase] = []
     for failover in failovers:
         if all(failover.spec is not case.failover.spec for case in alone):
             alone.append(SweepCase(failover.name, failover))
-        cases = rng.shuffled(list(_cases_of(failover, kinds)))
-        placed += [(place / len(cases), case) for place, case in enumerate(cases)]
-    return [*alone, *(case for _, case in sorted(placed, key=lambda entry: entry[0]))]
+    cases = Stream(seed, "sweep order").shuffled([case for one in failovers for case in _cases_of(one, kinds)])
+    repeats, turns, ranks = Counter[tuple[str, str]](), Counter[tuple[str, int]](), {}
+    for case in cases:
+        assert case.fault is not None
+        repeats[case.step_kind, case.fault.kind] += 1
+        repeat = repeats[case.step_kind, case.fault.kind]
+        turns[case.step_kind, repeat] += 1
+        ranks[case.name] = repeat, turns[case.step_kind, repeat]
+    return [*alone, *sorted(cases, key=lambda case: ranks[case.name])]

@@ -4,7 +4,6 @@ Many bugs are a message or a timer that meets such work, so `pairs` counts these
 """
 
 from collections.abc import Iterator
-from enum import Enum, auto
 from typing import NamedTuple
 
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -19,23 +18,11 @@ from fencepost.model.zookeeper.peer import QuorumPeer
 from fencepost.model.zookeeper.server import ZooKeeperServer
 
 
-class Awaited(Enum):
-    """What a server's task waits for, such as a disk or other nodes. Nodes are named as in a fault's `others`."""
-
-    NOTHING = auto()
-    DISK = auto()
-    BROKERS = auto()
-    CONTROLLERS = auto()
-    ZOOKEEPERS = auto()
-    CLIENTS = auto()
-
-
 class Work(NamedTuple):
     """A role, such as `partition leader`, and a task in it, such as `ISR change`. The task may be empty."""
 
     role: str
     task: str = ""
-    awaits: Awaited = Awaited.NOTHING
 
     def __str__(self) -> str:
         return f"{self.role} ({self.task})" if self.task else self.role
@@ -50,10 +37,10 @@ def work_of(node: Process) -> frozenset[Work]:
         if node.controller is not None and node.controller.is_active:
             work += _of_quorum_controller(node.controller)
         if node.broker is not None:
-            work += _of_broker(node.broker, node.broker.lifecycle.state, Awaited.CONTROLLERS)
+            work += _of_broker(node.broker, node.broker.lifecycle.state)
             work += _only_in_kraft(node.broker)
     elif isinstance(node, ZkKafkaNode) and node.broker is not None:
-        work += _of_broker(node.broker, node.broker.lifecycle.state, Awaited.BROKERS)
+        work += _of_broker(node.broker, node.broker.lifecycle.state)
         if node.broker.controller.is_active:
             work += _of_zk_controller(node.broker.controller)
     elif isinstance(node, ZooKeeperServer) and node.peer is not None:
@@ -65,22 +52,22 @@ def _in_quorum(raft: RaftReplica) -> Iterator[Work]:
     role = f"quorum {raft.state}" if raft.is_voter or raft.is_leader else "quorum observer"
     yield Work(role)
     if raft.is_voter and raft.log.synced_end_offset < raft.log.end_offset:
-        yield Work(role, "sync", Awaited.DISK)
+        yield Work(role, "sync")
     if raft.is_fetching_snapshot:
-        yield Work(role, "snapshot", Awaited.CONTROLLERS)
+        yield Work(role, "snapshot")
     if raft.is_leader and (raft.high_watermark or 0) < raft.log.end_offset:
-        yield Work(role, "pending write", Awaited.CONTROLLERS)
+        yield Work(role, "pending write")
     if raft.is_change_pending():
-        yield Work(role, "change of voters", Awaited.CONTROLLERS)
+        yield Work(role, "change of voters")
 
 
 def _of_quorum_controller(controller: QuorumController) -> Iterator[Work]:
     role = "active controller"
     yield Work(role)
     if any(state.adding_replicas or state.removing_replicas for state in controller.image.partitions.values()):
-        yield Work(role, "reassignment", Awaited.BROKERS)
+        yield Work(role, "reassignment")
     if any(broker.in_controlled_shutdown and not broker.fenced for broker in controller.image.brokers.values()):
-        yield Work(role, "controlled shutdown", Awaited.BROKERS)
+        yield Work(role, "controlled shutdown")
 
 
 def _of_zk_controller(controller: ZkController) -> Iterator[Work]:
@@ -88,28 +75,28 @@ def _of_zk_controller(controller: ZkController) -> Iterator[Work]:
     context = controller.parts.context
     yield Work(role)
     if controller.parts.events.size:
-        yield Work(role, "queued events", Awaited.ZOOKEEPERS)
+        yield Work(role, "queued events")
     if context.being_reassigned:
-        yield Work(role, "reassignment", Awaited.BROKERS)
+        yield Work(role, "reassignment")
     if context.topics_to_be_deleted:
-        yield Work(role, "deletion", Awaited.BROKERS)
+        yield Work(role, "deletion")
     if context.shutting_down:
-        yield Work(role, "controlled shutdown", Awaited.BROKERS)
+        yield Work(role, "controlled shutdown")
 
 
-def _of_broker(broker: KafkaApis, state: str, controller: Awaited) -> Iterator[Work]:
+def _of_broker(broker: KafkaApis, state: str) -> Iterator[Work]:
     yield Work("broker")
     if state.lower() != "running":
-        yield Work("broker", state.lower(), controller)
+        yield Work("broker", state.lower())
     if led := [partition for partition in broker.replica_manager.partitions.values() if partition.isr]:
         role = "partition leader"
         yield Work(role)
         for partition in led:
             if partition.pending is not None:
-                yield Work(role, "ISR change", controller)
+                yield Work(role, "ISR change")
             if partition.high_watermark < partition.log.end_offset:
                 is_new = partition.high_watermark < partition.epoch_start_offset
-                yield Work(role, "takeover" if is_new else "pending write", Awaited.BROKERS)
+                yield Work(role, "takeover" if is_new else "pending write")
     yield from _of_coordinators(broker)
 
 
@@ -120,17 +107,17 @@ def _of_coordinators(broker: KafkaApis) -> Iterator[Work]:
         if not shard.loaded:
             yield Work(role, "load")
         if shard.writes:
-            yield Work(role, "pending write", Awaited.BROKERS)
+            yield Work(role, "pending write")
     for _, group in broker.coordinator.served():
         if group.state.lower() not in ("stable", "empty"):
-            yield Work(role, group.state, Awaited.CLIENTS)
+            yield Work(role, group.state)
     role = "transaction coordinator"
     if broker.transactions.is_loading:
-        yield Work(role, "load", Awaited.BROKERS)
+        yield Work(role, "load")
     for transaction in broker.transactions.served():
         yield Work(role)
         if transaction.pending is not None:
-            yield Work(role, f"pending {transaction.pending}", Awaited.BROKERS)
+            yield Work(role, f"pending {transaction.pending}")
 
 
 def _only_in_kraft(broker: BrokerServer) -> Iterator[Work]:
@@ -138,26 +125,26 @@ def _only_in_kraft(broker: BrokerServer) -> Iterator[Work]:
     for partition in broker.share.fetches.sessions.partitions.values():
         yield Work(role)
         if not partition.is_loaded and partition.failure is None:
-            yield Work(role, "load", Awaited.BROKERS)
+            yield Work(role, "load")
         if any(record.is_frozen for record in partition.records.values()):
-            yield Work(role, "pending write", Awaited.BROKERS)
+            yield Work(role, "pending write")
     role = "tiered replica"
     for replica in broker.replica_manager.remote_logs.replicas:
         yield Work(role)
         if replica.copier.is_busy:
-            yield Work(role, "copy", Awaited.BROKERS)
+            yield Work(role, "copy")
         if replica.expiry.is_busy:
-            yield Work(role, "deletion", Awaited.BROKERS)
+            yield Work(role, "deletion")
 
 
 def _in_ensemble(peer: QuorumPeer) -> Iterator[Work]:
     role = f"ZooKeeper server {peer.election.state}"
     yield Work(role)
     if peer.storage.synced_zxid < peer.storage.last_zxid:
-        yield Work(role, "sync", Awaited.DISK)
+        yield Work(role, "sync")
     if peer.tree.last_zxid < peer.storage.last_zxid:
-        yield Work(role, "pending write", Awaited.ZOOKEEPERS)
+        yield Work(role, "pending write")
     if peer.leader is not None and peer.leader.sessions is None:
-        yield Work(role, peer.leader.phase, Awaited.ZOOKEEPERS)
+        yield Work(role, peer.leader.phase)
     if peer.learner is not None and not peer.learner.is_serving:
-        yield Work(role, "synchronisation", Awaited.ZOOKEEPERS)
+        yield Work(role, "synchronisation")

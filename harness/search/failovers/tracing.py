@@ -1,15 +1,20 @@
 """Finds the failovers of a run, and their steps.
 
 A *step* is a message that a server sends, or the start or the end of an fsync. Two are the same if they agree in the
-node, the receiver, the type of message, and what the node has just observed. No list of messages is used.
+node, the receiver, the type and purpose of the message, and what the node has just observed. Steps of one *kind* differ
+only in the ids of their nodes.
 """
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
+from operator import attrgetter
 from typing import Any, NamedTuple
 
-from fencepost.harness.search.branching.handovers import HandoverKind, handovers
-from fencepost.harness.search.sweep.failovers import Failover, SweepTimes, run_around
+from fencepost.harness.search.failovers.catalogue import Failover, run_around
+from fencepost.harness.search.failovers.handovers import HandoverKind, handovers
+from fencepost.harness.search.failovers.load import SweepTimes
+from fencepost.harness.search.failovers.purposes import Purposes
 from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.recovered import outstanding_work
@@ -18,7 +23,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
-from fencepost.model.kernel.change_messages import PluginRequest, PluginResponse
 from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
 from fencepost.nemesis.core.faults import Trigger
 
@@ -30,12 +34,14 @@ _PATIENCE = 3
 class Step(NamedTuple):
     """The first occurrence of a step.
 
+    kind: its words without the ids of nodes.
     trigger: fires at it, in any run that is the same until then.
     peer: the receiver of a message; None for an fsync.
     is_on_server, has_session: whether the node is a server, and whether it can have a ZooKeeper session.
     """
 
     words: str
+    kind: str
     trigger: Trigger
     node: int
     peer: int | None
@@ -51,12 +57,14 @@ class Step(NamedTuple):
 class TracedFailover(NamedTuple):
     """A failover with its steps. It has none if it has not happened.
 
+    handover: the role that moves; the first, if several do.
     spec: the complete spec of its run.
     heals_early: a case may end the faults and the load before this spec does.
     """
 
     name: str
     title: str
+    handover: HandoverKind
     spec: RunSpec
     times: SweepTimes
     steps: Sequence[Step]
@@ -67,7 +75,7 @@ class _Occurrence(NamedTuple):
     """A message that was sent, or either end of an fsync.
 
     message: its type, or the point of the fsync. after: what the node has observed in the same instant.
-    carried: the plugin's own message in it, if any. All of those travel in one type of request.
+    words: the type and the purpose of the message.
     """
 
     time_us: int
@@ -75,7 +83,7 @@ class _Occurrence(NamedTuple):
     peer: int | None
     message: str
     after: str
-    carried: str = ""
+    words: str
 
 
 class _Trace:
@@ -87,8 +95,7 @@ class _Trace:
     def __init__(self, spec: RunSpec) -> None:
         self.execution = Execution(spec, is_one_of_many=True)
         self._occurrences: list[_Occurrence] = []
-        #: By sender, receiver and number, the type of each request of a plugin.
-        self._requests: dict[tuple[int | None, int | None, int], str] = {}
+        self._purposes = Purposes()
         self.execution.injector.watch((SENT_NEW, *_FSYNC_WORDS), self._note)
         step_us = SweepTimes.of(spec).long_us
         # A procedure is healed after its last step. If the model crashes, the case without a fault reports that.
@@ -100,16 +107,10 @@ class _Trace:
         now_us = self.execution.cluster.now_us
         action = self.execution.recorder.last_action(node, now_us)
         message = point if socket is None else socket.message
-        carried = "" if socket is None or socket.item is None else self._carried(node, peer, *socket.item)
-        self._occurrences.append(_Occurrence(now_us, node, peer, message, action, carried))
-
-    def _carried(self, sender: int, receiver: int | None, number: int, message: object) -> str:
-        if isinstance(message, PluginRequest):
-            name = self._requests[sender, receiver, number] = type(message.message).__name__
-            return name
-        if isinstance(message, PluginResponse) and (request := self._requests.get((receiver, sender, number))):
-            return f"the answer to {request}"
-        return ""
+        words = (
+            message if socket is None or socket.item is None else self._purposes.words(socket.connection, *socket.item)
+        )
+        self._occurrences.append(_Occurrence(now_us, node, peer, message, action, words))
 
     def steps(self, from_us: int, to_us: int, has_clients: bool) -> list[Step]:
         """Return the distinct steps in this time, in their order."""
@@ -122,21 +123,18 @@ class _Trace:
         }
         steps: dict[tuple[object, ...], Step] = {}
         instant: list[_Occurrence] = []
-        for one in self._occurrences:
-            if not from_us <= one.time_us <= to_us:
-                continue
+        first = bisect_left(self._occurrences, from_us, key=attrgetter("time_us"))
+        end = bisect_right(self._occurrences, to_us, key=attrgetter("time_us"))
+        for one in self._occurrences[first:end]:
             instant = [*instant, one] if instant and instant[0].time_us == one.time_us else [one]
             if one[1:] in steps or one.node not in names or (one.peer is not None and one.peer not in names):
                 continue
-            what = (
-                _FSYNC_WORDS[one.message]
-                if one.peer is None
-                else f"sends {one.carried or one.message} to {names[one.peer]} {one.peer}"
-            )
-            words = f"{names[one.node]} {one.node} {what}" + (f", after {one.after}" if one.after else "")
+            what = _FSYNC_WORDS[one.message] if one.peer is None else f"sends {one.words} to {names[one.peer]}"
+            peer, after = "" if one.peer is None else f" {one.peer}", f", after {one.after}" if one.after else ""
+            words, kind = f"{names[one.node]} {one.node} {what}{peer}{after}", f"{names[one.node]} {what}{after}"
             has_session = bool(cluster.zookeepers) and names[one.node] in ("broker", "controller")
             steps[one[1:]] = Step(
-                words, self._trigger(instant), one.node, one.peer, names[one.node] != "client", has_session
+                words, kind, self._trigger(instant), one.node, one.peer, names[one.node] != "client", has_session
             )
         return list(steps.values())
 
@@ -167,17 +165,25 @@ def trace_failover(failover: Failover, given: RunSpec) -> TracedFailover:
     """Cause a failover in the given cluster, and return its steps. Raises InputError."""
     times = SweepTimes.of(given)
     latest_us = times.begin_us + _PATIENCE * times.long_us
-    spec = run_around(failover, given, latest_us, latest_us)
+    # Only a run shows when a migration reaches the failover. The clients' contention is then moved there.
+    begin_us = latest_us if given.mode == "migration" else times.begin_us
+    spec = run_around(failover, given, latest_us, latest_us, begin_us)
     period = _period_of(failover, spec, times)
+    if period is not None and given.mode == "migration":
+        begin_us = period[0]
+        spec = run_around(failover, given, latest_us, latest_us, begin_us)
+        period = _period_of(failover, spec, times)
     # The run ends as soon as it can. That would change the pace of a migration, and the times of the user's workload.
     has_own_load = given.workload is None and not given.workload_kind
     heals_early = has_own_load and given.mode != "migration"
     if period is not None and has_own_load:
         end_us = period[1] + times.long_us
-        spec = run_around(failover, given, end_us, end_us if heals_early else latest_us)
+        spec = run_around(failover, given, end_us, end_us if heals_early else latest_us, begin_us)
     trace = _Trace(spec)
     steps = [] if period is None else trace.steps(*period, failover.has_clients)
-    return TracedFailover(failover.name, failover.title, trace.execution.spec, times, steps, heals_early)
+    return TracedFailover(
+        failover.name, failover.title, failover.handover, trace.execution.spec, times, steps, heals_early
+    )
 
 
 def _period_of(failover: Failover, spec: RunSpec, times: SweepTimes) -> tuple[int, int] | None:
@@ -190,29 +196,42 @@ def _period_of(failover: Failover, spec: RunSpec, times: SweepTimes) -> tuple[in
             since_us = injector.fired_us[cause]
             later = (event for event in execution.recorder.events if event.time_us >= since_us)
             begin_us = since_us if any(one.kind == failover.handover for one in handovers(later)) else None
-        elif begin_us is not None and _is_settled(execution):
+        elif begin_us is not None and _is_settled(execution, failover.has_clients):
             break
     return None if begin_us is None else (begin_us, cluster.now_us)
 
 
-def _is_settled(execution: Execution) -> bool:
+def _is_settled(execution: Execution, of_groups: bool) -> bool:
     injector, schedule = execution.injector, execution.spec.schedule
     lasting = (place for place, fault in enumerate(schedule) if fault.kind != "delay-migration")
     if any(map(injector.is_active, lasting)):
         return False
     state = execution.cluster.describe()
     # The operator of a migration goes on to restart nodes, so there only the change of control counts.
-    work = set(outstanding_work(state, ()))
+    work = set(outstanding_work(state, (), of_groups))
     return not (work & {"controller", "ensemble"} if execution.spec.mode == "migration" else work)
 
 
 def trace_schedule(spec: RunSpec) -> list[TracedFailover]:
-    """Return the failovers of a run with the user's faults or procedure. Raises InputError, also if it has none.
-
-    A failover begins with a fault or an operator's step. It ends shortly after the last handover before the next one.
-    """
+    """Return the failovers of a run with the user's faults or procedure. Raises InputError, also if it has none."""
     trace = _Trace(spec)
-    execution, times = trace.execution, SweepTimes.of(spec)
+    if not (failovers := _failovers_in(trace)):
+        raise InputError(f"--sweep: {_why_no_failover(trace)}")
+    return failovers
+
+
+def trace_seed(spec: RunSpec) -> list[TracedFailover]:
+    """Return the failovers of a generated run. If no role moves in it, its whole fault phase counts as one."""
+    trace = _Trace(spec)
+    if failovers := _failovers_in(trace):
+        return failovers
+    steps = trace.steps(trace.execution.phases.faults_us, trace.execution.phases.heal_us - 1, has_clients=False)
+    return [TracedFailover("faults", "The fault phase", HandoverKind.NONE, spec, SweepTimes.of(spec), steps)]
+
+
+def _failovers_in(trace: _Trace) -> list[TracedFailover]:
+    """A failover begins with a fault or an operator's step, and ends soon after the last handover before the next."""
+    execution, times = trace.execution, SweepTimes.of(trace.execution.spec)
     events = [event for event in execution.recorder.events if event.time_us < execution.phases.heal_us]
     moved = [one for one in handovers(events) if one.kind != HandoverKind.REBALANCE]
     causes = dict(_causes(events))
@@ -222,17 +241,17 @@ def trace_schedule(spec: RunSpec) -> list[TracedFailover]:
             end_us = min(next_us - 1, own[-1].time_us + times.session_us // 3)
             steps = trace.steps(begin_us, end_us, any(one.kind == HandoverKind.GROUP_COORDINATOR for one in own))
             title = f"{causes[begin_us]} at {seconds(begin_us)}"
-            failovers.append(TracedFailover(f"failover-{len(failovers) + 1}", title, execution.spec, times, steps))
-    if not (failovers := [failover for failover in failovers if failover.steps]):
-        raise InputError(f"--sweep: {_why_no_failover(trace, bool(causes))}")
-    return failovers
+            failovers.append(
+                TracedFailover(f"failover-{len(failovers) + 1}", title, own[0].kind, execution.spec, times, steps)
+            )
+    return [failover for failover in failovers if failover.steps]
 
 
-def _why_no_failover(trace: _Trace, has_causes: bool) -> str:
+def _why_no_failover(trace: _Trace) -> str:
     advice = "`fencepost run` with the same options shows why"
     if trace.crash is not None:
         return f"an exception ends the run of this schedule before a role moves; {advice}"
-    if not has_causes:
+    if not any(time_us < trace.execution.phases.heal_us for time_us, _ in _causes(trace.execution.recorder.events)):
         return f"no fault of this schedule is injected, so no role moves; {advice}"
     return "no role moves in this schedule; add a fault or a step that causes a failover"
 
