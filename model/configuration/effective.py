@@ -67,7 +67,6 @@ _ORDERED = (
     ("group.min.session.timeout.ms", "at most", "session.timeout.ms"),
     ("session.timeout.ms", "at most", "group.max.session.timeout.ms"),
     (_MIN_ISR, "at most", _REPLICATION),
-    (_MIN_ISR, "at most", _OFFSETS_REPLICATION),
     (_TRANSACTIONS_MIN_ISR, "at most", _TRANSACTIONS_REPLICATION),
 )
 
@@ -221,7 +220,8 @@ def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: i
         if name not in given:
             values[name] = min(values[name], brokers)
     if _MIN_ISR not in given:
-        values[_MIN_ISR] = min(values[_MIN_ISR], values[_REPLICATION], values[_OFFSETS_REPLICATION])
+        # Kafka limits the minimum of __consumer_offsets to its replicas, so they need not weaken other topics.
+        values[_MIN_ISR] = min(values[_MIN_ISR], values[_REPLICATION])
         return
     for name in (_REPLICATION, _OFFSETS_REPLICATION):
         if name not in given:
