@@ -217,6 +217,8 @@ class Header(_TypedObject):
 
     #: The steps of an operator's procedure, in words. Empty for any other run.
     steps: Sequence[str] = ()
+    #: A sentence for each part of the input that bears on these steps, and is not simulated.
+    untested_input: Sequence[str] = ()
 
     # A user's program. The checkers' `ApplicationHeader` and `ClientFacts` have the fields.
     application: Mapping[str, Any] | None = None

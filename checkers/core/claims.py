@@ -37,6 +37,12 @@ class ClaimKind(StrEnum):
     CLIENT_LIBRARY = "client-library"
     CONSISTENCY = "consistency"
     USER_RULE = "user-rule"
+    #: In a rehearsal: the files fit together, and no step blocks writes until a broker is back.
+    FILES = "files"
+    WRITABLE = "writable"
+    #: In a rehearsal: each node's release can take the steps, and all input that bears on them is accounted for.
+    RELEASE = "release"
+    INPUT = "input"
     #: A plugin's change has made a difference, or a plugin's fault was injected.
     CHANGE = "change"
     #: A patch of Kafka's code has decided differently or, with a subject, this changed class has run.
@@ -49,6 +55,8 @@ class ClaimKind(StrEnum):
     def is_guarantee(self) -> bool:
         """Whether the claim is about the system under test. The other kinds say that the test itself was sound."""
         return self not in (
+            ClaimKind.RELEASE,
+            ClaimKind.INPUT,
             ClaimKind.CHANGE,
             ClaimKind.PATCH,
             ClaimKind.PLUGIN_FAULT,

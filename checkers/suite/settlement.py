@@ -69,6 +69,8 @@ def conclude(
     try:
         check_completeness(header, grouped, whole)
         audit(header, grouped, claims)
+        for sentence in header.untested_input:
+            claims[ClaimId(ClaimKind.INPUT)].leave_open(Gap(GapKind.NOT_CHECKED, sentence))
         if header.plugins or header.kafka_code:
             claims.add(plugin_claims(header, injected_faults(events)))
         _close(header, requested, claims)

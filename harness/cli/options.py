@@ -449,6 +449,7 @@ SIMULATED_RUN = (
         multiple=True,
     ),
     SCHEDULE.here("A stored run is repeated."),
+    Option("--assume", Choice(["all-input-read"]), "Let a procedure pass with untested input.", multiple=True),
     BUG,
     *MODEL,
     SIMULATED_WORKLOAD,

@@ -125,6 +125,7 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     """The options of a simulated run, which `build_spec` reads."""
 
     fault: tuple[str, ...] = ()
+    assume: tuple[str, ...] = ()
     profile: str | None = None
     transaction_version: str | None = None
     #: The command has set `workload_kind`, and not the user.

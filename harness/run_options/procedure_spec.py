@@ -1,78 +1,162 @@
 """Adds a hand-written procedure to the spec of `run` or `campaign`. Each function raises InputError."""
 
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
-from fencepost.harness.cluster_files.described.description import Description
-from fencepost.harness.cluster_files.described.own_settings import with_own_settings
+from fencepost.harness.cluster_files.described.description import Description, values_of
+from fencepost.harness.cluster_files.described.own_settings import (
+    untested_input,
+    with_checked_lines,
+    with_own_releases,
+    with_own_settings,
+)
+from fencepost.harness.run_options.configuration_files import Configuration, named
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
+from fencepost.harness.simulation.spec.procedures.account import InputAccount, falling_retention
 from fencepost.harness.simulation.spec.procedures.reading import StepReader, read_metadata_level, setting_text
 from fencepost.harness.simulation.spec.procedures.releases import other_release
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.values import ANYTHING, BOOLEAN, OBJECT, TEXT, FieldReader, whole
 from fencepost.model.configuration.features import settings_at
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, version_of
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
 from fencepost.model.configuration.releases import TABLE, nearest_release
+from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, VOTERS
 from fencepost.model.procedures.steps import Procedure
 
 _NEXT_MAJOR = (int(max(TABLE)[0]) + 1, 0)
 
 
-def with_cluster_of(schedule: GivenSchedule, options: SimulationOptions) -> SimulationOptions:
-    """Return the options with the procedure's `cluster` as their defaults, unless they give the user's cluster."""
+_COUNTS = ("brokers", "controllers", "zookeepers")
+
+
+@dataclass(frozen=True, slots=True)
+class WrittenCluster:
+    """What the `cluster` of a procedure states, and the user's files do not.
+
+    overridden: the names of what the files state otherwise.
+    """
+
+    counts: Mapping[str, int | None]
+    is_combined: bool
+    settings: Mapping[str, str | None]
+    release: str | None
+    level: int
+    overridden: Sequence[str]
+
+    def with_settings(self, options: SimulationOptions) -> SimulationOptions:
+        """Return the options with this release and these settings as their defaults."""
+        version = version_of(self.release)
+        release = nearest_release(version, {}).name if version and other_release(self.release) else self.release
+        settings = (f"{name}={value}" for name, value in self.settings.items())
+        return replace(
+            options,
+            kafka_version=options.kafka_version or release,
+            broker_property=(*settings, *options.broker_property),
+        )
+
+    def with_counts(self, options: SimulationOptions, configuration: Configuration) -> SimulationOptions:
+        """Return the options with the numbers of nodes that neither they nor the files have."""
+        files = configuration.cluster
+        stated = dict(
+            zip(
+                _COUNTS,
+                (files.brokers, files.controllers, configuration.ensemble.servers or files.zookeepers),
+                strict=True,
+            )
+        )
+        counts = {name: getattr(options, name) or (None if stated[name] else self.counts[name]) for name in _COUNTS}
+        return replace(
+            options,
+            brokers=counts["brokers"],
+            controllers=counts["controllers"],
+            zookeepers=counts["zookeepers"],
+            combined=options.combined or (self.is_combined and files.combined is None),
+        )
+
+
+def written_cluster(schedule: GivenSchedule, description: Description) -> WrittenCluster:
+    """Read the procedure's `cluster`, without what the user's files state themselves."""
     fields = FieldReader(schedule.data, schedule.source, "a procedure")
     for name in ("comment", "mode", "cluster", "steps", "faults", "workload", "simulation", "duration", "duration_us"):
         fields.take(name, ANYTHING, None)
     fields.finish()
     reader = FieldReader(schedule.data.get("cluster", {}), schedule.source, "cluster")
-    counts = {name: reader.take(name, whole(1), None) for name in ("brokers", "controllers", "zookeepers")}
+    counts = {name: reader.take(name, whole(1), None) for name in _COUNTS}
     is_combined = reader.take("combined", BOOLEAN, False)
     settings = reader.take("settings", OBJECT, {})
     if reader.take("dynamic_quorum", BOOLEAN, False):
         settings = {DYNAMIC_QUORUM: True, **settings}
     release = reader.take("release", TEXT.described_as('a text such as "3.9"'), None)
     if (level := reader.take("metadata_version", ANYTHING, None)) is not None:
-        settings = settings_at(read_metadata_level(level, f"{schedule.source}: metadata_version")) | settings
+        level = read_metadata_level(level, f"{schedule.source}: metadata_version")
+        settings = settings_at(level) | settings
     reader.finish()
     if release is not None and not (0, 8) <= (version_of(release) or ()) < _NEXT_MAJOR:
         raise InputError(
             f'{schedule.source}: release is {release!r:.60}; it must be one of Apache Kafka, such as "3.9"'
         )
-    if options.files or options.bootstrap_server:
-        return options
-    version = version_of(release)
-    return replace(
-        options,
-        **{name: getattr(options, name) or number for name, number in counts.items()},
-        combined=options.combined or is_combined,
-        kafka_version=options.kafka_version
-        or (nearest_release(version, {}).name if version and other_release(release) else release),
-        broker_property=(
-            *(f"{name}={setting_text(value)}" for name, value in settings.items()),
-            *options.broker_property,
-        ),
-    )
+    stated = values_of(item for _, own in description.nodes for item in own)
+    if stated.get(VOTERS) or stated.get(BOOTSTRAP_SERVERS):
+        # The readers of charts and operators make the voters up.
+        stated |= {DYNAMIC_QUORUM: str(not stated.get(VOTERS)).lower()} if description.identities else {}
+    texts = {name: setting_text(value) for name, value in settings.items()}
+    overridden = [name for name, text in texts.items() if stated.get(name, text) != text]
+    if release and description.release:
+        overridden += [] if release == description.release else [f"the release ({description.release})"]
+        release = None
+    kept = {name: text for name, text in texts.items() if name not in stated}
+    return WrittenCluster(counts, is_combined, kept, release, level or 0, overridden)
 
 
 def with_procedure(
-    spec: RunSpec, schedule: GivenSchedule, options: SimulationOptions, description: Description, is_campaign: bool
-) -> tuple[RunSpec, list[str]]:
-    """Return the spec with the schedule's steps, and notes for the user. options: as the user gave them."""
-    reader = StepReader(schedule.source)
-    typed = [setting.partition("=")[0].strip() for setting in options.broker_property]
-    procedure = with_own_settings(Procedure(reader.read(schedule.data["steps"])), description, spec, typed)
-    cluster = {} if options.files or options.bootstrap_server else schedule.data.get("cluster", {})
-    written = cluster.get("release")
-    procedure = replace(procedure, other_release=other_release(options.kafka_version or written or description.release))
-    if (level := cluster.get("metadata_version")) is not None:
-        procedure = replace(procedure, metadata_version=read_metadata_level(level, schedule.source))
+    spec: RunSpec,
+    schedule: GivenSchedule,
+    cluster: WrittenCluster,
+    options: SimulationOptions,
+    description: Description,
+    is_campaign: bool,
+) -> tuple[RunSpec, InputAccount, list[str]]:
+    """Return the spec with the schedule's steps, the account of what they change, and notes for the user.
+
+    options: as the user gave them.
+    """
+    reader = StepReader(schedule.source, minimum=config_of(spec).kafka.min_insync_replicas)
+    typed = values_of(named("--broker-property", cluster.with_settings(options).broker_property))
+    procedure = replace(
+        with_own_settings(Procedure(reader.read(schedule.data["steps"])), description, spec, typed),
+        other_release=other_release(options.kafka_version or cluster.release or description.release),
+        metadata_version=cluster.level,
+        varies_starts=is_campaign,
+    )
+    if not options.kafka_version:
+        procedure = with_own_releases(procedure, description, spec)
+    spec = with_checked_lines(replace(spec, procedure=procedure, duration_us=options.duration or 0), description, typed)
+    account = InputAccount()
+    account.add_steps(spec)
+    for name in reader.not_modelled:
+        account.add_setting(name, reaches_run=False)
     notes = []
-    if written and procedure.other_release:
-        nearest = nearest_release(version_of(written) or (0, 0), {}).name
-        notes.append(f"{schedule.source}: Kafka {written:.60} is not simulated; the cluster behaves as {nearest}")
-    if reader.not_modelled:
-        notes.append(f"{schedule.source}: not modelled, so not tested: {', '.join(reader.not_modelled)}")
-    return replace(
-        spec, procedure=replace(procedure, varies_starts=is_campaign), duration_us=options.duration or 0
-    ), notes
+    if cluster.release and procedure.other_release:
+        nearest = nearest_release(version_of(cluster.release) or (0, 0), {}).name
+        notes.append(f"Kafka {cluster.release:.60} is not simulated; the cluster behaves as {nearest}")
+    if description.nodes and not description.release:
+        notes.append(f"Kafka {RELEASE_OF_MODE[spec.mode]} is assumed; see --kafka-version")
+    for words, names in (
+        ("your files override its cluster", cluster.overridden),
+        ("known to be harmless", account.harmless),
+        ("not tested", account.untested if options.assume else ()),
+    ):
+        notes += [f"{words}: {', '.join(names)}"] if names else []
+    return spec, account, [f"{schedule.source}: {note}" for note in notes]
+
+
+def with_account(spec: RunSpec, account: InputAccount, configuration: Configuration, is_assumed: bool) -> RunSpec:
+    """Return a checked spec with the input that prevents its pass. is_assumed: the user assumes all-input-read."""
+    assert spec.procedure is not None
+    description = configuration.description
+    typed = (*configuration.cluster.given.items.values(), *configuration.topics.items.values())
+    account.add_unchanged(spec, (*description.all_settings, *typed))
+    untested = (*falling_retention(spec), *(() if is_assumed else untested_input(account, description)))
+    return replace(spec, procedure=replace(spec.procedure, untested=untested))

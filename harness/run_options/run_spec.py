@@ -151,16 +151,21 @@ def build_spec(
     options = replace(options, faults=with_prefixes(options.faults, options.plugins))
     schedule = read_schedule_option(options)
     has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
+    if options.assume and not has_steps and not options.has_own_workload:
+        raise InputError("--assume: use it with a --schedule that has steps")
     typed = options
     if schedule is not None and has_steps:
-        from fencepost.harness.run_options.procedure_spec import with_cluster_of, with_procedure
+        from fencepost.harness.run_options.procedure_spec import with_account, with_procedure, written_cluster
 
-        options = with_cluster_of(schedule, replace(options, faults=ALL) if is_campaign else options)
-    if has_steps or _has_own_cluster(options) or options.command_config or options.chart_version:
+        description = description or describe_cluster(options)
+        cluster = written_cluster(schedule, description)
+        options = cluster.with_settings(replace(options, faults=ALL) if is_campaign else options)
+    elif _has_own_cluster(options) or options.command_config or options.chart_version:
         description = description or describe_cluster(options)
     mode = mode_of(options, description, schedule)
     # A migration starts from the files of a cluster on ZooKeeper.
     configuration = read_configuration(options, description, "zk" if mode == "migration" else mode)
+    options = cluster.with_counts(options, configuration) if has_steps else options
     if any_release:
         options = replace(options, kafka_version=None)
     spec = _spec(seed, mode, options, configuration, schedule)
@@ -168,7 +173,9 @@ def build_spec(
         _check_static_quorum(spec, description)
     differences: list[str] = []
     if schedule is not None and has_steps:
-        spec, differences = with_procedure(spec, schedule, typed, configuration.description, is_campaign)
+        spec, account, differences = with_procedure(
+            spec, schedule, cluster, typed, configuration.description, is_campaign
+        )
         if is_campaign:
             kinds_around_steps(typed.faults)  # only to raise InputError
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
@@ -204,6 +211,8 @@ def build_spec(
         check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
     composer_with(spec.bugs, spec.mode, spec.flaws or ())  # only to refuse a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
+    if has_steps:
+        answer = answer._replace(spec=with_account(answer.spec, account, configuration, bool(options.assume)))
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")

@@ -6,12 +6,12 @@ Two kinds of file are accepted although Kafka would not start, because the model
 file with neither process.roles nor zookeeper.connect, and a controller's file without `listeners`.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
 from fencepost.model.configuration.checked import GivenProperties
-from fencepost.model.configuration.known import RELEASES, shown, version_of
+from fencepost.model.configuration.known import RELEASES, is_known_to_brokers, kinds, server_fields, shown, version_of
 from fencepost.model.configuration.listeners import listener_refusals
 from fencepost.model.configuration.releases import nearest_release
 from fencepost.model.configuration.settings import Settings, Unreadable
@@ -20,11 +20,12 @@ from fencepost.model.configuration.values import ACL_AUTHORIZERS, protocol_versi
 #: (property, error)
 Refusals = Iterator[tuple[str, str]]
 #: Whether these may have empty or repeated entries depends on the release.
-STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
+_STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
 PROTOCOL_VERSION, _MIGRATION = "inter.broker.protocol.version", "zookeeper.metadata.migration.enable"
 _VOTERS, _META_PROPERTIES = "controller.quorum.voters", "meta.properties"
 #: The protocol versions that added migration, metadata transactions and directory assignment (KIP-858).
 _WITH_MIGRATION, _WITH_TRANSACTIONS, _WITH_DIRECTORIES = (3, 4, 0), (3, 6, 1), (3, 7, 2)
+_CHECKED_TEXTS = ("log.dirs", "log.dir", "metadata.log.dir", "cordoned.log.dirs", "control.plane.listener.name")
 _IGNORES_STORED_VOTERS, _WITHOUT_ZOOKEEPER = (3, 8), (4, 0)
 
 
@@ -41,10 +42,35 @@ class StartingDisk(NamedTuple):
 
     identity: None if the disk is not formatted.
     voters: those in the file quorum-state, if it has any.
+    metadata_directory: the folder that has its metadata log, if it has one.
     """
 
     identity: DiskIdentity | None
     voters: tuple[int, ...] | None = None
+    metadata_directory: str | None = None
+
+
+class Directories(NamedTuple):
+    """The folders of a node's partitions, and that of its metadata log. "" stands for the default folder."""
+
+    data: frozenset[str]
+    metadata: str
+
+
+def directories_of(file: Mapping[str, str]) -> Directories:
+    """Return the folders that a node's file names. Without metadata.log.dir, the first has the metadata log."""
+    listed = (file.get("log.dirs") or file.get("log.dir", "")).split(",")
+    data = [entry.strip().rstrip("/") for entry in listed if entry.strip()] or [""]
+    return Directories(frozenset(data), file.get("metadata.log.dir", "").strip().rstrip("/") or data[0])
+
+
+def is_only_checked(name: str, value: str | None = None) -> bool:
+    """Return whether a procedure keeps a setting that is not modelled, for the start check. None can hold a secret."""
+    if name == "authorizer.class.name":  # The model has one authorizer for both modes.
+        return value in ACL_AUTHORIZERS
+    is_plain = bool(kinds(name)) and kinds(name) <= {"boolean", "short", "int", "long", "double"}
+    is_modelled = name in server_fields() or name in (_MIGRATION, "node.id", "broker.id")
+    return not is_modelled and is_known_to_brokers(name) and (is_plain or name in _CHECKED_TEXTS)
 
 
 class Refusal(NamedTuple):
@@ -166,7 +192,7 @@ def _lists(settings: Settings) -> Refusals:
     """Check the entries of lists, as Kafka does from 4.2 on (KIP-1161)."""
     if RELEASES.index(settings.release) < RELEASES.index("4.2"):
         return
-    for name in STRICT_LISTS:
+    for name in _STRICT_LISTS:
         if settings.is_given(name) and "" in map(str.strip, settings.text(name).split(",")):
             yield name, "must not be empty or have an empty entry"
 
@@ -329,6 +355,10 @@ def _disk(given: GivenProperties, release: tuple[int, int], disk: StartingDisk, 
         yield _META_PROPERTIES, f"has the cluster id {identity.cluster_id}, and the node is given {wanted.value}"
     if not roles and identity.version != 0 and not (settings.knows(_MIGRATION) and settings.flag(_MIGRATION)):
         yield _META_PROPERTIES, "was formatted in KRaft mode (version 1), which ZooKeeper mode refuses"
+    folders = directories_of({name: item.value for name, item in given.items.items()})
+    if roles and disk.metadata_directory in folders.data - {folders.metadata}:  # KafkaRaftServer.initializeLogDirs
+        former = disk.metadata_directory or "the default folder"
+        yield "metadata.log.dir", f"is {folders.metadata}, but the metadata log is in {former}; move it first"
     voters = tuple(sorted(int(entry.partition("@")[0]) for entry in settings.list(_VOTERS)))
     if release < _IGNORES_STORED_VOTERS and disk.voters not in (None, voters):
         yield _VOTERS, "differ from those in its file quorum-state, which Kafka refuses before 3.8"

@@ -17,9 +17,10 @@ transactions (a result that exceeds the batch limit is split, even where Kafka w
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, cast
 
+from fencepost.model.configuration.cluster.precedence import MIN_ISR
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.controller.decisions import DecisionSource, ModelDecisions, Question
@@ -33,7 +34,13 @@ from fencepost.model.kernel.boundary import witnessed
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.metadata.records import WITHOUT_METADATA, FeatureLevelRecord, NoOpRecord, RemoveTopicRecord
+from fencepost.model.metadata.records import (
+    WITHOUT_METADATA,
+    ConfigRecord,
+    FeatureLevelRecord,
+    NoOpRecord,
+    RemoveTopicRecord,
+)
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.metadata.state_rows import image_of, observe_image
 from fencepost.model.protocol import errors
@@ -278,10 +285,16 @@ class ControllerStateMachine:
         """Return the bootstrap records if the log does not have them yet (ActivationRecordsGenerator)."""
         if self.has_bootstrap_records():
             return Result()
-        records = [FeatureLevelRecord("metadata.version", METADATA_VERSION_LEVEL)]
-        if self._config.eligible_leader_replicas_enable:
-            records.append(FeatureLevelRecord(ELR_FEATURE, 1))
+        levels = self._first_levels()
+        records: list[Any] = [FeatureLevelRecord(*level) for level in levels.items()]
+        if levels.get(ELR_FEATURE):
+            records.append(ConfigRecord("broker", "", MIN_ISR, str(self._config.min_insync_replicas)))
         return Result(records)
+
+    def _first_levels(self) -> Mapping[str, int]:
+        """Return the feature levels with which the disk was formatted."""
+        with_elr = {ELR_FEATURE: 1} if self._config.eligible_leader_replicas_enable else {}
+        return {"metadata.version": METADATA_VERSION_LEVEL, **with_elr}
 
     def has_bootstrap_records(self) -> bool:
         """Return whether the image has the bootstrap records. A rollback can remove them again (KAFKA-20839)."""

@@ -81,6 +81,8 @@ class Health:
 
     def why_unready(self, node: ConfiguredNode) -> str | None:
         """Return what keeps a node from working as a part of the cluster, or None."""
+        if node.registration_refusal:
+            return f"cannot register with the quorum, because {node.registration_refusal}"
         symptom = self._symptom(node)
         if symptom and node.exit_reason:
             return f"exits, because {node.exit_reason}"

@@ -1,14 +1,14 @@
 """The identity on a node's disk, and the file and disk that `startup_refusals` is asked about."""
 
 from fencepost.model.configuration.checked import classify_file
-from fencepost.model.configuration.known import RELEASE_OF_MODE, version_of
+from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import nearest_release
 from fencepost.model.configuration.startup import (
-    PROTOCOL_VERSION,
-    STRICT_LISTS,
     DiskIdentity,
     StartingDisk,
+    checks_stored_voters,
+    directories_of,
     startup_refusals,
 )
 from fencepost.model.kernel.disk import Disk
@@ -29,7 +29,9 @@ from fencepost.model.procedures.steps import Files
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 #: These are parts of Kafka's files meta.properties and quorum-state.
-_IDENTITY, STORED_VOTERS = "meta.properties ids", "quorum-state voters"
+_IDENTITY, _STORED_VOTERS = "meta.properties ids", "quorum-state voters"
+#: The folder in which quorum-state and the metadata log lie.
+_METADATA_DIRECTORY = "quorum-state folder"
 _PREFIXES = {
     Files.ALL: ("",),
     Files.METADATA_LOG: (LOG_FILE, "quorum-state"),
@@ -57,22 +59,35 @@ def start_refusal(disk: Disk, settings: NodeSettings, config: NodeConfig) -> str
     """Return why a process with this file exits at its start, or None."""
     if settings.is_zookeeper:
         return None if disk.node_id in listed_ids(settings[SERVERS]) else "it is not in its own list of servers"
-    file = {name: settings[name] for name in STRICT_LISTS} | _file(disk.node_id, settings)
-    file["log.dirs"] = ",".join(f"/data-{index}" for index in range(config.kafka.log_directories))
-    # The model's default stands for that of the node's release.
-    if config.kafka.inter_broker_protocol_version != RELEASE_OF_MODE["zk"]:
-        file[PROTOCOL_VERSION] = config.kafka.inter_broker_protocol_version
+    file = {**config.file, **_file(disk.node_id, settings)}
     properties = [Property(name, value, "its file") for name, value in file.items() if value]
     given = classify_file(properties, "broker", nearest_release(version_of(config.release) or (0, 0), {}).name)
-    voters = tuple(disk.cell(STORED_VOTERS, None).value) if STORED_VOTERS in disk.files else None
-    refusals = startup_refusals(given, config.release, StartingDisk(identity_on(disk), voters), is_complete=True)
+    if given.errors:
+        return f"Kafka {config.release} refuses {given.errors[0]}"
+    voters = tuple(disk.cell(_STORED_VOTERS, None).value) if _STORED_VOTERS in disk.files else None
+    folder = disk.cell(_METADATA_DIRECTORY, None).value if _METADATA_DIRECTORY in disk.files else None
+    found = StartingDisk(identity_on(disk), voters, folder)
+    refusals = startup_refusals(given, config.release, found, is_complete=True)
     return next((f"{name}: {words}" for name, words in refusals), None)
+
+
+def remember_start(disk: Disk, settings: NodeSettings, config: NodeConfig) -> None:
+    """Write what later starts of a node in KRaft mode compare their files with."""
+    if checks_stored_voters(config.release):
+        disk.cell(_STORED_VOTERS, sorted(listed_ids(settings[VOTERS])))
+    if settings.values.keys() & {"log.dirs", "log.dir", "metadata.log.dir"}:
+        disk.cell(_METADATA_DIRECTORY, directories_of(config.file).metadata)
 
 
 def _file(node_id: int, settings: NodeSettings) -> dict[str, str]:
     """Return the lines that say what a node is. The model has no addresses and listeners, so they are made up."""
     listeners = {"PLAINTEXT://:9092": settings.is_broker, "CONTROLLER://:9093": settings.is_controller}
+    protocols = ""
+    if (control := settings["control.plane.listener.name"]) and not settings[ROLES]:
+        listeners[f"{control}://:9094"] = True
+        protocols = ",".join(f"{name}:PLAINTEXT" for name in dict.fromkeys(("PLAINTEXT", "CONTROLLER", control)))
     return {
+        "listener.security.protocol.map": protocols,
         **{name: settings[name] for name in (ROLES, CONNECT, MIGRATION, CLUSTER_ID)},
         NODE_ID if settings[ROLES] else "broker.id": settings[NODE_ID] or str(node_id),
         "broker.id.generation.enable": "false",

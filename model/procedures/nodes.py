@@ -11,18 +11,20 @@ from typing import Any, NamedTuple
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
-from fencepost.model.configuration.startup import checks_stored_voters
+from fencepost.model.configuration.features import METADATA_VERSION, metadata_level
+from fencepost.model.configuration.startup import PROTOCOL_VERSION
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import MigrationDriver
 from fencepost.model.migration.hybrid_broker import HybridKafkaNode
-from fencepost.model.procedures.identity import STORED_VOTERS, identity_on, is_among, start_refusal, write_identity
-from fencepost.model.procedures.settings import CLUSTER_ID, ROLES, VOTERS, NodeConfig, NodeSettings, listed_ids
+from fencepost.model.migration.quorum_registration import ZkBrokerRegistration
+from fencepost.model.procedures.identity import identity_on, is_among, remember_start, start_refusal, write_identity
+from fencepost.model.procedures.settings import CLUSTER_ID, ROLES, NodeConfig, NodeSettings
 from fencepost.model.procedures.steps import Files, Procedure
-from fencepost.model.protocol import raft
+from fencepost.model.protocol import errors, raft
 from fencepost.model.protocol import zookeeper as zk
-from fencepost.model.protocol.controller import BrokerRegistrationRequest
+from fencepost.model.protocol.controller import BrokerRegistrationRequest, BrokerRegistrationResponse
 from fencepost.model.protocol.data import FollowerFetchRequest
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
@@ -60,6 +62,8 @@ class ConfiguredNode(Node):
     proposed_cluster_id = ""
     #: Why it has exited by itself, or refused to start.
     exit_reason: str | None = None
+    #: Why the quorum does not accept it, although it runs on ZooKeeper.
+    registration_refusal: str | None = None
     #: After a slow start: the time at which the process is up, and the time until which it is busy catching up.
     starts_us = catches_up_us = 0
     #: The fields of the event `node-configured`, if the run records it.
@@ -97,8 +101,8 @@ class CheckingNode(ConfiguredNode):
             self.format_disk()
         if refusal := start_refusal(self.disk, self.settings, self.own_config):
             self.exit_reason = refusal
-        elif checks_stored_voters(self.own_config.release) and self.settings[ROLES]:
-            self.disk.cell(STORED_VOTERS, sorted(listed_ids(self.settings[VOTERS])))
+        elif self.settings[ROLES]:
+            remember_start(self.disk, self.settings, self.own_config)
         return refusal is None
 
     def request(self, destination: int, channel: str, request: Any, *args: Any, **options: Any) -> None:
@@ -155,7 +159,13 @@ class _CheckingKRaftProcess(CheckingNode, KRaftProcess):
 
 
 class _CheckingController(CheckingNode, MigratingControllerProcess):
-    pass
+    def deliver(self, request: Any, reply: Reply) -> None:
+        """Refuse a broker that does not support the quorum's level (ClusterControlManager.registerBroker)."""
+        level = self.own_config.first_levels[METADATA_VERSION]
+        if isinstance(request, BrokerRegistrationRequest) and request.supported.get(METADATA_VERSION, level) != level:
+            reply.send(BrokerRegistrationResponse(errors.UNSUPPORTED_VERSION))
+        else:
+            super().deliver(request, reply)
 
 
 class _CheckingZkBroker(CheckingNode, ZkBrokerProcess):
@@ -171,6 +181,23 @@ class _CheckingHybridBroker(CheckingNode, HybridBrokerProcess):
         """Delete the metadata log first, because it may be that of an abandoned quorum (KAFKA-16463)."""
         self.lose_files([name for name in self.disk.files if is_among(name, Files.METADATA_LOG)])
         return super()._prepare_start()
+
+
+class VersionedRegistration(ZkBrokerRegistration):
+    """Registers the broker's protocol version as the only metadata.version that it supports (KafkaServer.startup)."""
+
+    _node: ConfiguredNode
+
+    def make_request(self) -> BrokerRegistrationRequest:
+        request, config = super().make_request(), self._node.own_config
+        request.supported = {METADATA_VERSION: metadata_level(config.file.get(PROTOCOL_VERSION) or config.release) or 0}
+        return request
+
+    def _on_registration(self, response: BrokerRegistrationResponse | None) -> None:
+        if response is not None and response.error in (None, errors.UNSUPPORTED_VERSION):
+            refusal = f"its {PROTOCOL_VERSION} is not the quorum's {METADATA_VERSION} (UNSUPPORTED_VERSION)"
+            self._node.registration_refusal = refusal if response.error else None
+        super()._on_registration(response)
 
 
 class IdentifyingZkClient(KafkaZkClient):
@@ -235,6 +262,7 @@ VARIANTS: dict[type, type] = {
     ZkBrokerProcess: _CheckingZkBroker,
     HybridBrokerProcess: _CheckingHybridBroker,
     ZooKeeperProcess: _CheckingZooKeeper,
+    ZkBrokerRegistration: VersionedRegistration,
     MetadataLoader: SkippingLoader,
     KafkaZkClient: IdentifyingZkClient,
     MigrationDriver: RememberingDriver,

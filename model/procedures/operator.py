@@ -332,9 +332,9 @@ class Operator:
         return None
 
     def _unregister(self, node_ids: Sequence[int]) -> str | None:
-        """Unregister a broker. In ZooKeeper its registration ends with its session."""
+        """Unregister an id, whatever roles its node has now. In ZooKeeper a registration ends with its session."""
         settings = self._cluster.servers[node_ids[0]].settings
-        if not settings.is_broker:
+        if settings.is_zookeeper:
             return f"node {node_ids[0]} is no broker"
         return self._requests.send(Op("unregister-broker", key=str(node_ids[0]))) if settings[ROLES] else None
 

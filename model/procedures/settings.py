@@ -106,6 +106,7 @@ class NodeConfig(NamedTuple):
     supported: the highest level of each feature in that release.
     first_levels: those with which the cluster was formatted.
     composer: it has the patches of that release, if they can differ from the cluster's.
+    file: the lines that Kafka checks at the start, besides those named in `MEMBERSHIP`.
     """
 
     kafka: KafkaConfig
@@ -115,3 +116,4 @@ class NodeConfig(NamedTuple):
     supported: Mapping[str, int] = {}
     first_levels: Mapping[str, int] = {}
     composer: Composer | None = None
+    file: Mapping[str, str] = {}

@@ -173,11 +173,14 @@ class Procedure:
     load_period_us: int = 0
     #: The level with which the cluster was formatted. 0 is the highest of its release.
     metadata_version: int = 0
+    #: A sentence for each part of the input that bears on the steps and is not simulated. It prevents a pass.
+    untested: tuple[str, ...] = ()
 
     @property
     def releases(self) -> list[str]:
-        """The releases on which steps start nodes."""
-        return list(dict.fromkeys(filter(None, (step.settings.get(RELEASE) for step in self.steps))))
+        """The releases on which steps start nodes, and those that nodes have of their own at the start."""
+        files = (*(step.settings for step in self.steps), *self.nodes.values())
+        return list(dict.fromkeys(filter(None, (file.get(RELEASE) for file in files))))
 
     @property
     def follows_levels(self) -> bool:
@@ -209,4 +212,5 @@ class Procedure:
             "varies_starts": self.varies_starts,
             "load_period_us": self.load_period_us,
             "metadata_version": self.metadata_version,
+            **({"untested": list(self.untested)} if self.untested else {}),
         }

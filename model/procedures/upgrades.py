@@ -7,6 +7,7 @@ A broker only logs such a record. Its registration is refused, so it exits after
 Not modelled: the versions of records and requests.
 """
 
+from collections.abc import Mapping
 from typing import Any
 
 from fencepost.model.broker.controller_channel import ControllerChannel
@@ -19,6 +20,7 @@ from fencepost.model.configuration.features import (
     WITH_DIRECTORIES,
     level_words,
 )
+from fencepost.model.configuration.startup import directories_of
 from fencepost.model.controller.feature_control import (
     BROKER,
     CONTROLLER,
@@ -29,7 +31,7 @@ from fencepost.model.controller.feature_control import (
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.result import ApiError, Result, refused
 from fencepost.model.kernel.connection import Reply
-from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord
+from fencepost.model.metadata.records import NoOpRecord
 from fencepost.model.procedures.nodes import ConfiguredNode, KRaftProcess, SkippingLoader
 from fencepost.model.procedures.quorum_upgrade import UpgradingReplica
 from fencepost.model.protocol import errors
@@ -69,10 +71,8 @@ class UpgradingController(QuorumController):
         node.handlers[ControllerRegistrationRequest] = self._handle_controller_registration
         self._register_later()
 
-    def _complete_activation(self) -> Result:
-        if self.has_bootstrap_records():
-            return Result()
-        return Result([FeatureLevelRecord(*level) for level in self._node.own_config.first_levels.items()])
+    def _first_levels(self) -> Mapping[str, int]:
+        return self._node.own_config.first_levels
 
     # --- registrations ------------------------------------------------------------------------------------------------
 
@@ -176,7 +176,7 @@ class UpgradingLoader(SkippingLoader):
         self._follow_level()
 
     def start_publishing(self) -> None:
-        if self._level < WITH_DIRECTORIES and self._node.config.log_directories > 1:
+        if self._level < WITH_DIRECTORIES and len(directories_of(self._node.own_config.file).data) > 1:
             self._node.exit_reason = f"several log directories need {level_words(METADATA_VERSION, WITH_DIRECTORIES)}"
             self._node.schedule(0, self._node.kill)
         super().start_publishing()

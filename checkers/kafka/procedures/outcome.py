@@ -24,6 +24,7 @@ from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.procedures.base_checker import SOURCE, ProcedureChecker, split_of
+from fencepost.checkers.kafka.procedures.durability import setting_changes
 from fencepost.checkers.kafka.procedures.notes import suspension_notes
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US, ISR
 from fencepost.checkers.kafka.recovery.services import SERVICES, STALE
@@ -95,6 +96,7 @@ class ProcedureOutcome(ProcedureChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._heal: ev.Heal | None = None
+        self._of_settings: list[Event] = []
         #: (operation, key) -> its last success, the first attempt since then, and its last failure
         self._served: dict[tuple[str, str], Event] = {}
         self._unserved: dict[tuple[str, str], Event] = {}
@@ -103,6 +105,10 @@ class ProcedureOutcome(ProcedureChecker):
     @handles()
     def _on_heal(self, event: ev.Heal) -> None:
         self._heal = event
+
+    @handles()
+    def _on_settings(self, event: ev.NodeConfigured | ev.StepBegan | ev.MetadataApplied | ev.ProcedureEnded) -> None:
+        self._of_settings.append(event)
 
     @handles()
     def _on_operation(
@@ -132,6 +138,8 @@ class ProcedureOutcome(ProcedureChecker):
         else:
             self._check_split(end)
             self._check_end(end, self._heal)
+        for change in setting_changes(self.header, self._of_settings):
+            self.notes.append(Note.of(NoteKind.PROCEDURE, change.name, change.message))
         if releases := dict.fromkeys(
             file.release for file in self.state.timeline.all(ev.NodeConfigured) if file.release
         ):

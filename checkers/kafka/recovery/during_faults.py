@@ -156,6 +156,8 @@ class DuringFaults(DeadlineChecker):
         self._unsettled: set[str] = set()
         #: Brokers that were unregistered since they started. A process registers only once.
         self._unregistered: set[int] = set()
+        #: The nodes that a procedure has last started without the broker role.
+        self._without_role: set[int] = set()
         #: (a fault or process event, until when no controller is required after it)
         self._suspensions: list[tuple[Event, int]] = []
         self._define_deadlines(self._limits_us)
@@ -274,6 +276,12 @@ class DuringFaults(DeadlineChecker):
         self._update_all(event)
         self._suspensions.append((event, self._healthy_since_us()))
 
+    @handles()
+    def _on_file(self, event: ev.NodeConfigured) -> None:
+        self._without_role.discard(event.node)
+        if "broker" not in event.roles:
+            self._without_role.add(event.node)
+
     def _allow_failover(self, event: Event, affected: Iterable[int]) -> None:
         if self._is_zookeeper_mode and not set(affected).isdisjoint(self._quorums[0]):
             self._failover.allow(event.time_us, [(broker, self._managed_us(broker)) for broker in self._brokers])
@@ -382,7 +390,7 @@ class DuringFaults(DeadlineChecker):
     def _update_all(self, event: Event) -> None:
         for broker in self._brokers:
             is_due = not self.state.metadata.is_unfenced(broker) and broker not in self._unregistered
-            self.require(is_due, self._unfencing, event, broker)
+            self.require(is_due and broker not in self._without_role, self._unfencing, event, broker)
         for name in self.state.metadata.partitions:
             self._update_partition(name, event)
 

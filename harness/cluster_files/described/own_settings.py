@@ -3,16 +3,20 @@
 Any other run gives all nodes the weakest value.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from fencepost.harness.cluster_files.described.description import Description, node_id_of, roles_of, values_of
+from fencepost.harness.cluster_files.described.description import Description, Platform, node_id_of, roles_of, values_of
+from fencepost.harness.cluster_files.described.facts import Fact, FactName, merged_facts, unread
 from fencepost.harness.cluster_files.described.identities import chroot_of
+from fencepost.harness.simulation.spec.procedures.account import AUTHORIZER, AUTO_JOIN, InputAccount
+from fencepost.harness.simulation.spec.procedures.releases import with_patch_number
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.node import mode_of, read_server_file
 from fencepost.model.configuration.properties_file import Property
-from fencepost.model.procedures.settings import ALL_ZOOKEEPERS, CLUSTER_ID, CONNECT, VOTERS
-from fencepost.model.procedures.steps import Procedure
+from fencepost.model.configuration.startup import is_only_checked
+from fencepost.model.procedures.settings import ALL_ZOOKEEPERS, CLUSTER_ID, CONNECT, VOTERS, first_settings
+from fencepost.model.procedures.steps import RELEASE, Procedure
 
 
 def modelled_settings(properties: Iterable[Property], release: str | None) -> dict[str, str]:
@@ -68,3 +72,57 @@ def with_own_settings(procedure: Procedure, description: Description, spec: RunS
         cluster_id=next(iter(cluster_ids), procedure.cluster_id),
         chroot=next(iter(chroots), "").rstrip("/"),
     )
+
+
+def checked_lines(values: Mapping[str, str]) -> dict[str, str]:
+    """Return the lines of a file that are not modelled, and that the start check of a simulated node reads."""
+    return {
+        name: value
+        for name, value in values.items()
+        if is_only_checked(name, value) and value.isprintable() and "${" not in value
+    }
+
+
+def with_checked_lines(spec: RunSpec, description: Description, typed: Mapping[str, str]) -> RunSpec:
+    """Return the spec whose procedure has each node's `checked_lines`.
+
+    A node without a file gets those of the first file with its roles. typed: the settings of all nodes.
+    """
+    procedure = spec.procedure
+    assert procedure is not None
+    files = [own for _, own in description.nodes]
+    by_id, nodes = dict(zip(simulated_ids(description, spec), files, strict=True)), dict(procedure.nodes)
+    for node_id, settings in first_settings(procedure, spec.mode, spec.shape, is_dynamic=False).items():
+        alike = (own for own in files if ("controller" in roles_of(own)) == settings.is_controller)
+        of_others = AUTHORIZER if settings.is_controller else AUTO_JOIN
+        shared = {name: value for name, value in typed.items() if name != of_others}
+        lines = checked_lines(values_of(by_id.get(node_id) or next(alike, [])) | shared)
+        if lines and not settings.is_zookeeper:
+            nodes[node_id] = {**lines, **nodes.get(node_id, {})}
+    return replace(spec, procedure=replace(procedure, nodes=nodes))
+
+
+def with_own_releases(procedure: Procedure, description: Description, spec: RunSpec) -> Procedure:
+    """Return the procedure with the release of each node whose image is newer than the cluster's oldest."""
+    nodes = dict(procedure.nodes)
+    for (name, _), node_id in zip(description.nodes, simulated_ids(description, spec), strict=True):
+        release = description.release_of(name)
+        exact = None if release == description.release or procedure.other_release else with_patch_number(release)
+        if node_id is not None and exact:
+            nodes[node_id] = {**nodes.get(node_id, {}), RELEASE: exact}
+    return replace(procedure, nodes=nodes)
+
+
+def untested_input(account: InputAccount, description: Description) -> list[str]:
+    """Return a sentence for each part of the input that prevents a pass, unless the user assumes all-input-read."""
+    # A pod that restarts is a new one. The simulated nodes keep their disks.
+    facts = description.ephemeral if description.platform is Platform.KUBERNETES else []
+    facts += merged_facts(fact for fact in description.facts if fact.name is FactName.ALL_READ and not fact.holds)
+    return [
+        f"{fact.words}; {fact.remedy}, or --assume {FactName.ALL_READ}" for fact in (*untested_facts(account), *facts)
+    ]
+
+
+def untested_facts(account: InputAccount) -> list[Fact]:
+    """Return what the account leaves open, as facts that the user can assume."""
+    return [unread(doubt, "", "check it by other means") for doubt in account.doubts()]

@@ -7,8 +7,10 @@ such profile is assumed, which passes no gate if the others would start other no
 without the override file that changes its nodes.
 """
 
+import os
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -38,7 +40,7 @@ from fencepost.harness.cluster_files.docker.containers import (
 from fencepost.harness.cluster_files.docker.created_topics import created_topics, unapplied_commands
 from fencepost.harness.cluster_files.docker.ensemble import CONFIGURATION_FILE, ZooKeeper, read_ensemble
 from fencepost.harness.cluster_files.syntax.positions import file_of
-from fencepost.harness.cluster_files.syntax.relevance import may_change_cluster
+from fencepost.harness.cluster_files.syntax.relevance import administers_cluster, may_change_cluster
 from fencepost.harness.formats.compose.interpolation import interpolated
 from fencepost.harness.formats.compose.project import Source, default_files, read_project, sources_of
 from fencepost.harness.formats.yaml_tree import mapping_at
@@ -101,8 +103,12 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
     description.facts += missing_voters(description.identities)
     description.volume_sources = {service.name: service.volume_sources for service in (*started, *ensemble)}
     description.release = oldest_release(service for service, _ in members)
+    servers = [*started, *ensemble]
+    description.skipped_files = _mounted_files(servers, files[0][0].parent)
     for service in services:
         scripted = with_scripts(service, description)
+        if service not in servers and not _may_affect(scripted, servers):
+            description.other_services[service.name] = [path.resolve() for path in service.mounts.values()]
         description.topics += created_topics(scripted)
         description.facts += unapplied_commands(scripted)
     items = [
@@ -114,6 +120,28 @@ def read_compose(files: Sequence[Source], env_files: Sequence[Path], home: Path 
     description.read_files |= {path.resolve() for path in paths - {path for path, _ in files}}
     description.facts += _unnamed_files([path for path, _ in files], description)
     return description
+
+
+def _mounted_files(servers: Sequence[ComposeService], home: Path) -> dict[str, Path]:
+    """Return the files that the servers mount, alone or at the top of a folder without their data."""
+    paths = [path for server in servers for path in server.mounts.values()]
+    for folder in list(paths):
+        with suppress(OSError):
+            inner = sorted(folder.iterdir())
+            paths += [] if any(path.name in ("meta.properties", "version-2") for path in inner) else inner
+    # `os.path` takes a path that cannot be examined for no file.
+    return {os.path.relpath(path, home): path for path in filter(os.path.isfile, paths)}
+
+
+def _may_affect(service: ComposeService, servers: Sequence[ComposeService]) -> bool:
+    """Whether a service may be a node after all, runs Kafka's tools, or can reach a server's files."""
+    folders = [path.resolve() for server in servers for path in server.mounts.values()]
+    return (
+        bool(_NAMED_AS_A_NODE.fullmatch(service.name))
+        or administers_cluster(service.command)
+        or any(service.volume_sources & server.volume_sources for server in servers)
+        or any(folder.is_relative_to(own.resolve()) for own in service.mounts.values() for folder in folders)
+    )
 
 
 def _unnamed_files(named: Sequence[Path], description: Description) -> Iterator[Fact]:
@@ -188,10 +216,9 @@ def _add_nodes(service: ComposeService, properties: list[Property], source: str,
         # Replicas cannot share an id, so treat their ids as generated.
         properties = [item for item in properties if item.name != "broker.id"]
     description.identities.append(identity_of(service.name, properties, service.variables, service.command))
-    description.nodes += [
-        (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
-        for _ in range(service.replicas)
-    ]
+    name = f"{source} (service {service.name})"
+    description.node_releases[name] = service.image.release
+    description.nodes += [(name, with_plain_listeners(properties, service.origin)) for _ in range(service.replicas)]
 
 
 def _properties(service: ComposeService, has_zookeeper: bool, description: Description) -> list[Property]:

@@ -114,6 +114,9 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
         if "broker" in roles_of(pods[0]):
             description.volumes += _volumes(one, pods[0], claims)
     description.release = oldest_release(one.service for one, _ in groups)
+    for name, own in description.nodes:
+        alike = (one.service for one, pods in groups if roles_of(pods[0]) == roles_of(own))
+        description.node_releases[name] = oldest_release(alike)
     description.topics = list(dict.fromkeys(_topics(documents, maps, description)))
     servers = [*nodes.values(), *(container for container in containers if is_zookeeper(container.service))]
     description.volume_sources = {server.service.name: server.claim_names() for server in servers}

@@ -38,7 +38,7 @@ from fencepost.harness.cluster_files.manifests.confluent_operator import read_co
 from fencepost.harness.cluster_files.manifests.kustomize import is_kustomization
 from fencepost.harness.cluster_files.manifests.stateful_sets import has_kafka, read_stateful_sets
 from fencepost.harness.cluster_files.manifests.strimzi import read_strimzi
-from fencepost.harness.cluster_files.reading.folders import Folder, chosen, folder_files
+from fencepost.harness.cluster_files.reading.folders import Folder, chosen, deployable_files, folder_files
 from fencepost.harness.cluster_files.reading.forms import File, Form, recognize
 from fencepost.harness.cluster_files.reading.leftovers import SHIPPED_EXAMPLES, leftover_facts
 from fencepost.harness.cluster_files.reading.tool_reports import add_reports, add_unknown_brokers
@@ -107,6 +107,13 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     description = _declared(by_form, chart)
     _add_formatted_ids(all_files, description)
     description.contents = _contents(by_path, description.read_files)
+    present = description.skipped_files
+    for index, folder in enumerate(folders, 1):
+        for name, path in deployable_files(folder).items():
+            is_taken = present.get(name, path).resolve() != path.resolve()
+            present[f"{name} of folder {index}" if is_taken else name] = path
+    read = {*by_path, *description.read_files}
+    description.skipped_files = {name: path for name, path in present.items() if path.resolve() not in read}
     description.stores = [store for own in stores.values() for store in own]
     _account_for_rest(by_path, [*folders.values(), Folder(Path(), [], files)], description)
     for file in by_form[Form.ZOOKEEPER]:

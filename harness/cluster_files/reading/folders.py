@@ -60,6 +60,12 @@ def folder_files(path: Path) -> list[File]:
         raise PropertyError(f"{error.filename or path}: cannot be read: {error.strerror or error}") from None
 
 
+def deployable_files(folder: Path) -> dict[str, Path]:
+    """Return the files under a folder that a deployment may use, binary ones too, by their relative paths."""
+    paths = (path for path in _walk(folder, set()) if not is_never_deployed(path) and not is_backup(path))
+    return {str(path.relative_to(folder)): path for path in paths}
+
+
 def _walk(folder: Path, seen: set[Path]) -> Iterator[Path]:
     """Yield each file once, however many links lead to it. A link to a missing configuration counts as a file."""
     seen.add(folder.resolve())

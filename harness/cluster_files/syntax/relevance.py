@@ -34,6 +34,10 @@ _CHANGES = re.compile(
     ),
     re.IGNORECASE,
 )
+_TOOLS = re.compile(
+    r"kafka-(?:topics|configs|acls|features|storage|delete-records|consumer-groups|metadata-quorum|leader-election)\b"
+    r"|kafka-cluster(?:\.sh)? +unregister|zookeeper-shell|zkCli|\b(?:rpk|kafkactl|topicctl|jikkou)\b"
+)
 _COMMENT = re.compile(r"^[ \t]*(?:#|//).*", re.MULTILINE)
 _NOT_DEPLOYED = re.compile(
     r"(?:readme|licen[sc]e|notice|changelog|notes)\b.*|.*\.(?:mdx?|rst|adoc|html?|svg|log|example|sample)"
@@ -50,6 +54,11 @@ def may_change_cluster(text: str) -> bool:
     """Whether a text of any form has a bearing on Kafka's nodes or topics."""
     is_dashboard = '"panels"' in text and '"datasource"' in text
     return not is_dashboard and _CHANGES.search(_COMMENT.sub("", text)) is not None
+
+
+def administers_cluster(command: str) -> bool:
+    """Whether a command names a tool that can change or delete what the cluster stores."""
+    return _TOOLS.search(command) is not None or may_change_cluster(command)
 
 
 def is_never_deployed(path: Path) -> bool:

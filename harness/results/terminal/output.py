@@ -39,6 +39,7 @@ from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, p
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
+from fencepost.histories.vocabulary.procedures import StepBegan
 from fencepost.model.configuration.effective import SHORTENED
 
 if TYPE_CHECKING:
@@ -98,6 +99,9 @@ def print_run(
         add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
+    if result.header.steps:
+        with screen.verbose_if(verdict == "invalid"):
+            screen.listed("downtime", _downtime_of_steps(result))
     if cluster is not None and given is not None and is_brief(screen, verdict, result.claims):
         _add_passed_run(screen, result, report, cluster, given)
         screen.show()
@@ -118,6 +122,13 @@ def print_run(
     screen.show()
 
 
+def _downtime_of_steps(result: "RunResult") -> list[str]:
+    """Return the worst outage that each step of a procedure has caused."""
+    steps, worst = [event.words for event in result.events if isinstance(event, StepBegan)], result.away.worst_by_cause
+    lines = [outage_words(worst[step], result.header.times_divided_by) for step in steps if step in worst]
+    return lines + [f"none from {'the other steps' if lines else 'any step'}"] * (len(lines) < len(steps))
+
+
 def asked_guarantees(spec: "RunSpec") -> list[ClaimKind]:
     """Return the guarantees that a spec's workload can be about, if the user has chosen or written that workload."""
     return [ClaimKind.TRANSACTIONS, ClaimKind.SHARE_GROUPS] if spec.workload_kind or spec.workload else []
@@ -134,7 +145,8 @@ def _add_passed_run(
     """Add what was simulated and where the details are. Written faults and steps also get their downtime."""
     assert report.run is not None
     if result.header.steps or not all(fault.is_generated for fault in result.spec.schedule):
-        add_downtime_in_use(screen, result.away, cluster.times_divided_by)
+        if result.spec.schedule or not result.header.steps:
+            add_downtime_in_use(screen, result.away, cluster.times_divided_by)
         screen.listed("fenced", shortened(list(report.run.fenced), "request", verbose=False))
     screen.listed("migration", sorted(result.coverage.migrations))
     add_simulated(screen, cluster, count(result.spec.shape.brokers, "broker"), given)

@@ -51,6 +51,7 @@ class Outage:
     fault: the kind of the fault that caused it, or else the step of a procedure, such as "step 2 (restart 1)". None if
         no fault was active at the nodes involved, and no step had begun.
     setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
+    until_back: in a procedure, too few replicas ran for a write, so no failover could end it.
     """
 
     what: str
@@ -60,6 +61,7 @@ class Outage:
     ended: bool
     fault: str | None
     setting: str | None
+    until_back: bool = False
 
     @property
     def length_us(self) -> int:
@@ -182,7 +184,11 @@ class _Observer:
             f"{OFFSETS_TOPIC}-{group_partition(subscription.key, count)}"
             for subscription in self._timeline.all(ev.Subscribe)
         }
-        long_enough = (outage for outage in (*self._found, *self._open.values()) if outage.length_us >= shortest_us)
+        long_enough = (
+            outage
+            for outage in (*self._found, *self._open.values())
+            if outage.length_us >= shortest_us or outage.until_back
+        )
         return [outage for outage in long_enough if outage.what != COORDINATOR or outage.key in with_groups]
 
     # --- events ---------------------------------------------------------------------------------------------------
@@ -347,6 +353,9 @@ class _Observer:
         blocks_newest = blocked[-1] if blocked else None
         missing, setting = blocks_newest or ([], takes_over)
         self._record(WRITES, name, can_commit, (*missing, *nodes), setting)
+        if self._header.steps and (outage := self._open.get((WRITES, name))):
+            assigned, min_isr = _assignment(partition.latest)
+            outage.until_back |= sum(map(self._reach.runs, assigned)) < min(min_isr, len(assigned))
         if name.startswith(OFFSETS_TOPIC):
             works = any(replica.is_coordinator and self._serves(node) for node, replica in partition.replicas.items())
             self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)

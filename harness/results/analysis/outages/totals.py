@@ -36,11 +36,13 @@ class OutageStats:
     lengths_us: service -> fault -> length -> the number of outages.
     worst: the longest outage of each service.
     worst_in_use: the longest of all, without those of topics that no client used.
+    worst_by_cause: the same for each fault and each step of a procedure, in one run.
     """
 
     lengths_us: dict[str, dict[str, dict[int, int]]] = field(default_factory=dict)
     worst: dict[str, Outage] = field(default_factory=dict)
     worst_in_use: Outage | None = None
+    worst_by_cause: dict[str, Outage] = field(default_factory=dict, compare=False)
 
     @classmethod
     def of(cls, outages: Iterable[Outage], used_topics: Container[str] | None = None) -> "OutageStats":
@@ -56,6 +58,9 @@ class OutageStats:
                 or topic_of(outage.key) in used_topics
             ):
                 stats.worst_in_use = _longer(stats.worst_in_use, outage)
+                cause = outage.fault or NO_FAULT
+                both = stats.worst_by_cause.get(cause, outage), outage
+                stats.worst_by_cause[cause] = max(both, key=lambda one: (one.until_back, one.length_us))
         return stats
 
     def add(self, other: "OutageStats") -> None:
@@ -149,7 +154,9 @@ class Downtime:
         return {
             what: {
                 **service.lengths.to_data(),
-                "worst": {name: value for name, value in asdict(service.worst).items() if name != "what"},
+                "worst": {
+                    name: value for name, value in asdict(service.worst).items() if name not in ("what", "until_back")
+                },
                 "by_fault": {fault: lengths.to_data() for fault, lengths in service.by_fault.items()},
             }
             for what, service in self.services.items()
@@ -193,4 +200,6 @@ def outage_words(outage: Outage, times: int) -> str:
     time = rough_duration(outage.length_us * times)
     why = ", ".join(text for text in (outage.fault or NO_FAULT, outage.setting) if text)
     to_the_end = "" if outage.ended else ", until the run ended"
+    if outage.ended and outage.until_back:
+        to_the_end = ", until a broker was back"
     return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end} ({why})"

@@ -12,6 +12,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.values import BOOLEAN, LIST, OBJECT, TEXT, WHOLE_NUMBERS, FieldReader, whole
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+from fencepost.model.configuration.cluster.precedence import MIN_ISR
 from fencepost.model.configuration.features import (
     CHANGEABLE,
     FEATURES,
@@ -28,6 +29,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.releases import named_release
+from fencepost.model.configuration.startup import is_only_checked
 from fencepost.model.procedures import settings as names
 from fencepost.model.procedures.nodes import CLUSTER_ID_ZNODE
 from fencepost.model.procedures.steps import (
@@ -115,7 +117,7 @@ def is_of_zookeeper(setting: str) -> bool:
 
 def stored_procedure(data: Any, where: str) -> Procedure:
     """Read the field `procedure` of a spec."""
-    reader, steps = FieldReader(data, where, "the procedure"), StepReader(where)
+    reader, steps = FieldReader(data, where, "the procedure"), StepReader(where, is_stored=True)
     procedure = Procedure(steps.read(reader.take("steps", LIST)))
     is_before_3_8 = reader.take("checks_stored_voters", BOOLEAN, False)  # as 0.5.0 stored it
     procedure = replace(
@@ -126,6 +128,7 @@ def stored_procedure(data: Any, where: str) -> Procedure:
         other_release=reader.take("other_release", TEXT, "3.7" if is_before_3_8 else ""),
         varies_starts=reader.take("varies_starts", BOOLEAN, False),
         load_period_us=reader.take("load_period_us", whole(0), 0),
+        untested=tuple(map(str, reader.take("untested", LIST, []))),
     )
     if level := reader.take("metadata_version", whole(0), 0):
         procedure = replace(procedure, metadata_version=read_metadata_level(level, f"{where}: metadata_version"))
@@ -136,11 +139,13 @@ def stored_procedure(data: Any, where: str) -> Procedure:
 class StepReader:
     """Reads and checks the steps of a procedure.
 
+    is_stored: the steps are those of a spec, which can have the folders of a planned change.
+    minimum: the cluster's min.insync.replicas before the first step, for which a step can write "current".
     not_modelled: the settings that were dropped, because they have no effect here and may hold a secret.
     """
 
-    def __init__(self, source: str) -> None:
-        self._source = source
+    def __init__(self, source: str, is_stored: bool = False, minimum: int | None = None) -> None:
+        self._source, self._is_stored, self._minimum = source, is_stored, minimum
         self.not_modelled: list[str] = []
 
     def read(self, steps: list[Any]) -> tuple[Step, ...]:
@@ -206,7 +211,9 @@ class StepReader:
                 raise InputError(f"{where}: {name} is a feature, and no setting; use the step upgrade-feature")
             if name == RELEASE:
                 changes[name] = _release(value, where)
-            elif name in _VALUES or _is_modelled(name, text, where):
+            elif (name, text) == (MIN_ISR, "current") and self._minimum:
+                changes[name] = str(self._minimum)
+            elif name in _VALUES or (self._is_stored and is_only_checked(name)) or _is_kept(name, text, where):
                 changes[name] = text
             elif name not in self.not_modelled:
                 self.not_modelled.append(name)
@@ -249,17 +256,17 @@ def setting_text(value: Any) -> str | None:
     return None if value is None else str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _is_modelled(name: str, text: str | None, where: str) -> bool:
+def _is_kept(name: str, text: str | None, where: str) -> bool:
     if name in ("log.dirs", "log.dir", "metadata.log.dir", "dataDir", "dataLogDir"):
         raise InputError(f"{where}: {name} is not modelled in a step; for a new, empty folder use the step format")
     if re.fullmatch(r"server\.\d+", name):
         raise InputError(f'{where}: {name}: give the whole list instead, such as "servers": "201,202,203"')
     if text is None and (is_of_zookeeper(name) or is_known_to_brokers(name) or name in server_fields()):
-        return name in server_fields() or name in zookeeper_fields()
+        return name in server_fields() or name in zookeeper_fields() or is_only_checked(name)
     properties = [Property(name, text or "", where)]
     if is_of_zookeeper(name):
         return name in read_zookeeper_properties(properties, typed=True).modelled
-    return name in read_server_properties(properties).modelled
+    return name in read_server_properties(properties).modelled or is_only_checked(name)
 
 
 def _named(kind: type[_Name], value: Any, where: str) -> _Name:

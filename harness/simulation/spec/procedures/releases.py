@@ -6,6 +6,7 @@ from dataclasses import replace
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
+from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.configuration.cluster.precedence import ELR
@@ -23,6 +24,12 @@ _OF_DYNAMIC_QUORUM = (Action.ADD_VOTER, Action.REMOVE_VOTER, Action.MOVE_CONTROL
 def other_release(release: str | None) -> str:
     """Return the release if it is one that is not simulated, or else ""."""
     return release if release and version_of(release) and listed_release(release) is None else ""
+
+
+def with_patch_number(release: str | None) -> str | None:
+    """Return a release such as "4.1" as "4.1.0", or None if it is not simulated."""
+    listed = listed_release(release)
+    return f"{listed.name}.{(*numbers_of(release), 0)[2]}" if release and listed else None
 
 
 def release_of_node(spec: RunSpec, settings: NodeSettings) -> str:

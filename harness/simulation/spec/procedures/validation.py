@@ -13,6 +13,7 @@ from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.startup import is_only_checked
 from fencepost.model.procedures.operator import OF_FORMER_NODES
 from fencepost.model.procedures.settings import (
     ROLES,
@@ -33,6 +34,9 @@ def config_of_node(spec: RunSpec, settings: NodeSettings) -> EffectiveConfig:
     if settings.is_zookeeper:
         return config_of(replace(spec, zookeeper_properties=settings.over(spec.zookeeper_properties)))
     spec = spec_on_release(spec, settings[RELEASE]) if settings[RELEASE] else spec
+    settings = NodeSettings(
+        {name: value for name, value in settings.values.items() if not is_only_checked(name, value)}
+    )
     properties = settings.over(spec.properties)
     # A node starts even if its defaults ask for more replicas than there are brokers yet.
     factors = [
@@ -44,12 +48,17 @@ def config_of_node(spec: RunSpec, settings: NodeSettings) -> EffectiveConfig:
 
 def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, NodeSettings]]:
     """Yield each node with each file that it can have during the procedure. Raises InputError."""
+    return ((node_id, settings) for _, node_id, settings in settings_by_step(spec, where))
+
+
+def settings_by_step(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, int, NodeSettings]]:
+    """Like `all_settings`, with the number of each step that can act on the node first. The start is step 0."""
     assert spec.procedure is not None
     nodes = first_settings(spec.procedure, spec.mode, spec.shape, config_of(spec).kafka.quorum_dynamic)
     for node_id, changes in spec.procedure.nodes.items():
         _check_known([node_id], nodes, f"{where}: nodes")
         check_settings(spec, nodes[node_id], changes, f"{where}: node {node_id}")
-    yield from nodes.items()
+    yield from ((0, *node) for node in nodes.items())
     present = dict(nodes)
     for number, step in enumerate(spec.procedure.steps, 1):
         at_step = f"{where}: step {number}"
@@ -67,7 +76,7 @@ def all_settings(spec: RunSpec, where: str = "the spec") -> Iterator[tuple[int, 
         for node_id in (node_id for node_id in node_ids if node_id in present):
             nodes[node_id] = present[node_id] = present[node_id].changed(step.settings)
             check_settings(spec, nodes[node_id], step.settings, f"{at_step}: node {node_id}")
-            yield node_id, nodes[node_id]
+            yield number, node_id, nodes[node_id]
             if step.action in REMOVALS and step.nodes in (
                 node_ids,
                 Group.BROKERS,
