@@ -34,6 +34,7 @@ class SettingChange(NamedTuple):
 
     before, after: the effective values; several if nodes differ. They are equal if the edit had no effect.
     step: the number of the first step that changed or edited it.
+    ignored: the value that has no effect, if any.
     """
 
     name: str
@@ -41,6 +42,7 @@ class SettingChange(NamedTuple):
     after: str
     step: int
     message: str
+    ignored: str | None = None
 
 
 def setting_changes(header: Header, events: Iterable[Event]) -> list[SettingChange]:
@@ -149,7 +151,7 @@ class _Settings:
                 yield _change(name, before, after, self._changed[name], cause)
             if after and step and wanted not in after.split(" or "):
                 message = f"{name}={wanted} at step {step} has no effect: it stays {after}, because {why}"
-                yield SettingChange(name, after, after, step, message)
+                yield SettingChange(name, after, after, step, message, wanted)
 
 
 def _change(name: str, before: str, after: str, step: int, remark: str = "") -> SettingChange:

@@ -65,14 +65,15 @@ def new_refusals(today: Description, planned: Description) -> list[str]:
 
 
 def _refusals(description: Description) -> list[str]:
-    if (release := listed_release(description.release)) is None:
-        return []
-    for _, properties in description.nodes:
+    for source, properties in description.nodes:
+        release = listed_release(description.release_of(source))
         try:
-            if mode_of(properties) == "kraft":
+            if release and mode_of(properties) == "kraft":
                 read_as(properties, "kraft", release.name)
+            elif release and mode_of(properties) and "zk" not in release.modes:
+                return [f"Kafka {description.release_of(source)} has no ZooKeeper mode; migrate first"]
         except PropertyError as error:
-            return [f"Kafka {description.release} does not start: {line}" for line in error.lines()]
+            return [f"Kafka {description.release_of(source)} does not start: {line}" for line in error.lines()]
     return []
 
 

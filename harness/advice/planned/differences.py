@@ -1,35 +1,19 @@
-"""Accounts for each difference between today's files and the planned ones.
-
-A difference is rehearsed, known to be harmless, or not tested. Only the first two are listed here, so anything else
-counts as not tested.
-"""
+"""Accounts for each difference between today's files and the planned ones, in an `InputAccount`."""
 
 import re
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, field
+from dataclasses import astuple
 
 from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
-from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS
+from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS, folder_change
 from fencepost.harness.advice.planned.statements import Statement, differing_statements, statements_of
+from fencepost.harness.advice.planned.surroundings import OtherServices, add_skipped_files
 from fencepost.harness.cluster_files.described.description import IDENTITY, RACK, Description, Platform, values_of
 from fencepost.harness.cluster_files.described.identities import short_host
+from fencepost.harness.simulation.spec.procedures.account import InputAccount
 from fencepost.model.configuration.node import zookeeper_servers
 from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, MEMBERSHIP, MIGRATION, NODE_ID, ROLES
 
-#: The simulated settings whose effect the rehearsal's clients and crashes meet, or that `planned.checks` checks.
-_REHEARSED = re.compile(
-    r"(controller|broker|replica|zookeeper|leader\.imbalance|controlled\.shutdown|log\.flush|metadata\.(log\.)?max)\..*"
-    r"|(transaction\.state\.log|offsets\.topic)\.(replication\.factor|min\.isr)|default\.replication\.factor"
-    r"|min\.insync\.replicas|num\.partitions|unclean\.leader\..*|auto\.leader\.rebalance\.enable|request\.timeout\.ms"
-    r"|initial\.broker\.registration\.timeout\.ms|tickTime|(init|sync)Limit|snapCount"
-)
-#: These change only speed, or what is reported.
-_HARMLESS = re.compile(
-    r"num\.(io|network)\.threads|num\.recovery\.threads\.per\.data\.dir|num\.replica\.fetchers|background\.threads"
-    r"|(replica\.)?socket\.(send|receive)\.buffer\.bytes|queued\.max\.requests|log\.cleaner\.threads"
-    r"|metrics\.(num\.samples|recording\.level|sample\.window\.ms)|log4j\..*|group\.initial\.rebalance\.delay\.ms"
-    r"|.*\.purgatory\.purge\.interval\.requests|autopurge\..*"
-)
 #: What Kubernetes writes into a resource, and the levels of logging.
 _HARMLESS_PLACES = re.compile(
     r"[^.]+\..+?\.(status\..*|metadata\.(resourceVersion|generation|uid|creationTimestamp|managedFields\..*"
@@ -49,35 +33,26 @@ _OWN_KEYS = re.compile(
 _ADVERTISED = "advertised.listeners"
 
 
-@dataclass(slots=True)
-class Differences:
-    """The names of what differs, by how it is accounted for."""
-
-    rehearsed: list[str] = field(default_factory=list)
-    harmless: list[str] = field(default_factory=list)
-    untested: list[str] = field(default_factory=list)
-
-
 def differences_of(
     today: Description,
     planned: Description,
     nodes: tuple[Nodes, Nodes],
     fixed: Collection[str],
     derived: Collection[Statement] = (),
-) -> Differences:
+) -> InputAccount:
     """Sort all differences.
 
     nodes: today's and the planned ones.
     fixed: the settings that the simulation does not take from the files.
     derived: the statements from which other steps were derived.
     """
-    found = Differences()
-    for name, is_simulated in sorted(_changed_settings(*nodes).items()):
-        is_met = name in MEMBERSHIP or (is_simulated and _REHEARSED.fullmatch(name) and name not in fixed)
-        if is_met or name in FOLDER_SETTINGS:
+    found, (old, new) = InputAccount(), nodes
+    meets_folders = all(folder_change(old[name], new[name]).is_simulated for name in old.keys() & new.keys())
+    for name, is_simulated in sorted(_changed_settings(old, new).items()):
+        if name in FOLDER_SETTINGS and meets_folders:
             found.rehearsed.append(name)
         else:
-            (found.harmless if _HARMLESS.fullmatch(name) else found.untested).append(name)
+            found.add_setting(name, reaches_run=is_simulated and name not in fixed)
     found.untested += [*_of_deployment(today, planned), *_of_topics(today, planned)]
     read = {*found.rehearsed, *found.harmless, *found.untested}
     # A reader replaces some settings before they reach a node, such as the listeners of pods.
@@ -85,12 +60,18 @@ def differences_of(
         if not _follows_nodes(name, today, nodes, found.rehearsed):
             found.untested.append(name)
         read.add(name)
+    others = OtherServices(today, planned)
     for statement in differing_statements(today, planned):
-        if _HARMLESS_PLACES.fullmatch(statement.words):
+        if today.platform is Platform.COMPOSE and statement.path[0].startswith("x-"):
+            continue  # An extension has an effect only in the services that merge it.
+        if service := others.owner_of(statement):
+            found.other_services.append(service)
+        elif _HARMLESS_PLACES.fullmatch(statement.words):
             found.harmless.append(statement.words)
         elif not (statement in derived or _sets(statement, read) or _adds_nodes(statement, today, planned, nodes)):
             found.untested.append(statement.words)
-    return Differences(*(list(dict.fromkeys(names)) for names in (found.rehearsed, found.harmless, found.untested)))
+    add_skipped_files(found, today, planned)
+    return InputAccount(*(list(dict.fromkeys(names)) for names in astuple(found)))
 
 
 def _sets(statement: Statement, settings: Collection[str]) -> bool:

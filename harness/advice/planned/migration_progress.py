@@ -3,12 +3,14 @@
 The steps are those of `migration_words.WORDS`. Files do not show step 3, in which the quorum takes over by itself.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import NamedTuple
 
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.harness.advice.planned.claims import FileCheck, nodes_by_release, obstacles_of, release_check
+from fencepost.harness.advice.planned.nodes import host_of
 from fencepost.harness.cluster_files.described.description import (
     IDENTITY,
     Description,
@@ -21,10 +23,12 @@ from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.cluster_files.described.identities import cluster_facts
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.model.configuration.cluster.precedence import REPLICATION
+from fencepost.model.configuration.features import LEVEL_NAMES, WITH_DIRECTORIES, metadata_level
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.migration import migration_preconditions
 from fencepost.model.configuration.node import mode_of, read_as
 from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.startup import PROTOCOL_VERSION, directories_of
 from fencepost.model.configuration.values import whole_number
 from fencepost.model.procedures.settings import CONNECT, MIGRATION, ROLES
 
@@ -61,17 +65,16 @@ class NodeStage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class MigrationProgress:
-    """What the files say about the migration's next step. Obstacles prevent it, and doubts leave it open."""
+    """What the files say about the migration's next step."""
 
     nodes: Sequence[NodeStage]
     next_step: int
-    obstacles: Sequence[str]
-    doubts: Sequence[str]
+    checks: Sequence[FileCheck]
 
     @property
-    def verdict(self) -> Verdict:
-        """Whether the next step can succeed."""
-        return INVALID if self.obstacles else UNKNOWN if self.doubts else VALID
+    def obstacles(self) -> list[str]:
+        """What prevents the next step."""
+        return obstacles_of(self.checks)
 
 
 def stage_of(properties: Sequence[Property]) -> Stage:
@@ -119,8 +122,8 @@ def before_migration(description: Description) -> Description:
     return replace(description, nodes=nodes)
 
 
-def progress_of(description: Description) -> MigrationProgress:
-    """Compare the files of a migration in progress."""
+def progress_of(description: Description, vouched: Collection[FactName] = ()) -> MigrationProgress:
+    """Compare the files of a migration in progress. vouched: the names of --assume."""
     nodes = [
         NodeStage(source if node_id_of(own) is None else f"node {node_id_of(own)}", source, stage_of(own))
         for source, own in description.nodes
@@ -130,16 +133,53 @@ def progress_of(description: Description) -> MigrationProgress:
         next_step = 4 if at[Stage.HYBRID] or at[Stage.ON_ZOOKEEPER] else 5
     else:
         next_step = 3 if at[Stage.HYBRID] else 2
-    facts = [fact for fact in description.facts if fact.name in (FactName.ALL_READ, FactName.CLUSTER)]
+    facts = [fact for fact in description.facts if fact.name is FactName.CLUSTER]
     facts += cluster_facts(description.identities)
-    sentences = {fact: f"{fact.words}; {fact.remedy}{fact.origin and f' ({fact.origin})'}" for fact in facts}
+    sentences = {
+        fact: f"{fact.words}; {fact.remedy}{fact.origin and f' ({fact.origin})'}"
+        for fact in facts
+        if fact.name not in vouched
+    }
     obstacles = [
         *(sentence for fact, sentence in sentences.items() if fact.holds is False),
         *_out_of_order(at),
         *_refused_files(description),
     ]
     doubts = [*(sentence for fact, sentence in sentences.items() if fact.holds is None), *_missing_files(description)]
-    return MigrationProgress(nodes, next_step, list(dict.fromkeys(obstacles)), doubts)
+    of_files = FileCheck(ClaimKind.FILES, len(nodes), obstacles, doubts)
+    return MigrationProgress(nodes, next_step, [of_files, migrating_releases(description)])
+
+
+def migrating_releases(description: Description) -> FileCheck:
+    """Return whether each node's release and protocol version can take part in a migration."""
+    obstacles = []
+    for release, names in nodes_by_release(description).items():
+        version, whose = version_of(release or MIGRATING_RELEASE) or (), f" ({some(names)})" if names else ""
+        if version >= (4, 0):
+            obstacles.append(f"Kafka {release} has no ZooKeeper mode{whose}; migrate with {MIGRATING_RELEASE}")
+        elif version < (3, 6):
+            lack = "has no migration" if version < (3, 4) else "has only a preview of the migration"
+            obstacles.append(f"Kafka {release} {lack}{whose}; upgrade to {MIGRATING_RELEASE} first")
+    return release_check(description, MIGRATING_RELEASE, obstacles or _of_protocols(description))
+
+
+def _of_protocols(description: Description) -> Iterator[str]:
+    """A broker on ZooKeeper supports only the level of its protocol version, which is by default its release."""
+    levels: dict[int, list[str]] = {}
+    highest: dict[str, int] = {}
+    for source, properties in description.nodes:
+        values, name = values_of(properties), host_of(source)
+        release = description.release_of(source) or MIGRATING_RELEASE
+        highest[name] = metadata_level(release) or 0
+        if not values.get(ROLES) and (level := metadata_level(values.get(PROTOCOL_VERSION) or release)):
+            levels.setdefault(level, []).append(name)
+        if highest[name] < WITH_DIRECTORIES and len(directories_of(values).data) > 1:
+            yield f"Kafka {release} cannot migrate with several log directories ({name}); upgrade it first"
+    if len(levels) > 1:
+        listed = "; ".join(f"{LEVEL_NAMES[level]} on {some(names)}" for level, names in levels.items())
+        yield f"the quorum accepts only one {PROTOCOL_VERSION} ({listed}); give all brokers the same"
+    elif older := [name for name, level in highest.items() if level < max(levels, default=0)]:
+        yield f"the release of {some(older)} lacks the brokers' {PROTOCOL_VERSION}; upgrade it first"
 
 
 def _out_of_order(at: dict[Stage, list[str]]) -> Iterator[str]:
@@ -154,8 +194,6 @@ def _out_of_order(at: dict[Stage, list[str]]) -> Iterator[str]:
 
 
 def _refused_files(description: Description) -> Iterator[str]:
-    if (version_of(description.release) or (3, 9)) >= (4, 0):
-        yield f"Kafka {description.release} has no ZooKeeper mode; migrate with {MIGRATING_RELEASE}"
     sources: dict[int, str] = {}
     for source, properties in description.nodes:
         if (node_id := node_id_of(properties)) is not None and sources.setdefault(node_id, source) != source:

@@ -16,6 +16,7 @@ from fencepost.harness.cluster_files.described.description import (
 from fencepost.harness.cluster_files.described.identities import chroot_of, identity_of, short_host
 from fencepost.harness.cluster_files.described.own_settings import modelled_settings
 from fencepost.harness.cluster_files.docker.ensemble import server_lines
+from fencepost.harness.simulation.spec.procedures.account import AUTHORIZER
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.model.configuration.node import zookeeper_servers
@@ -49,6 +50,7 @@ class DeployedNode:
     chroot: str = ""
     #: The settings that are not simulated. They may hold secrets.
     others: Mapping[str, str] = field(default_factory=dict, repr=False)
+    release: str | None = None
 
 
 Nodes = dict[str, DeployedNode]
@@ -85,13 +87,24 @@ def deployed_nodes(description: Description) -> Nodes:
         nodes[name] = DeployedNode(
             role,
             identity.node_id,
-            source.partition(" (")[2] or Path(source).name,
+            host_of(source),
             settings | {setting: value for setting, value in membership.items() if value},
             lists,
             chroot_of(values[CONNECT]).rstrip("/") if uses_zookeeper else "",
-            {key: value for key, value in written.items() if key not in (*settings, *IDENTITY, MIGRATION, CLUSTER_ID)},
+            {
+                key: value
+                for key, value in written.items()
+                if settings.get(key) != value
+                and (key == AUTHORIZER or key not in (*settings, *IDENTITY, MIGRATION, CLUSTER_ID))
+            },
+            description.release_of(source),
         )
     return zookeepers | nodes | _voters_without_file(nodes, description)
+
+
+def host_of(source: str) -> str:
+    """Return the name of a described node's file or service."""
+    return source.partition(" (")[2].removesuffix(")") or Path(source).name
 
 
 def _names(description: Description) -> list[str]:

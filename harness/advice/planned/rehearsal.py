@@ -1,16 +1,21 @@
 """Simulates a planned change: as it is, with a crash at each step, and with a return to today's files."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
+from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.decision import verdict_of
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import UNKNOWN, VALID
 from fencepost.checkers.kafka.procedures.base_checker import STEP_KEY
 from fencepost.checkers.kafka.procedures.data import KEEPS_DATA, KEEPS_OFFSETS
 from fencepost.checkers.kafka.procedures.outcome import NO_SPLIT, STEP_ENDS, WORKS
 from fencepost.harness.advice.planned.change import PlannedChange
+from fencepost.harness.advice.planned.claims import FileCheck, conclusion_of
+from fencepost.harness.advice.planned.effects import Effects, effects_of, writes_check
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import violations_of
@@ -54,9 +59,12 @@ class StepFailure(NamedTuple):
     crashed: int | None
 
 
-class _Outcome(NamedTuple):
+class RunOutcome(NamedTuple):
+    """What a worker returns of one run. Only a run of the steps alone has `effects`."""
+
+    claims: Sequence[Claim]
     failure: StepFailure | None = None
-    gaps: Sequence[str] = ()
+    effects: Effects = Effects()
     has_crashed: bool = False
     #: Groups of servers that could each elect a leader at some time.
     rivals: Sequence[Sequence[int]] = ()
@@ -67,12 +75,16 @@ class Rehearsal:
     """The results of simulating a planned change.
 
     Crashes and the rollback are tried only if the change itself works.
+    writable_rows: those of --must-stay-writable.
+    claims: those of the runs that count. A rollback that fails counts only with `must_roll_back`.
     """
 
     change: PlannedChange
     must_roll_back: bool
+    writable_rows: Collection[str]
     failures: list[StepFailure] = field(default_factory=list)
-    gaps: list[str] = field(default_factory=list)
+    claims: Claims = field(default_factory=Claims)
+    effects: Effects = field(default_factory=Effects)
     notes: list[str] = field(default_factory=list)
     #: step -> the number of crashes that were injected at it
     crashes: dict[int, int] = field(default_factory=dict)
@@ -86,12 +98,24 @@ class Rehearsal:
         )
 
     @property
-    def verdict(self) -> Verdict:
-        """Whether the change is safe."""
-        return INVALID if self.decisive or self.change.contradictions else UNKNOWN if self.gaps else VALID
+    def writes(self) -> FileCheck:
+        """Whether writes go on during the roll."""
+        return writes_check(self.change.spec, self.change.topics, self.effects, self.writable_rows)
+
+    @property
+    def conclusion(self) -> Conclusion:
+        """The verdict on the files and the runs."""
+        gates = [self.writes] if self.writable_rows else []
+        return conclusion_of([*self.change.checks, *gates], self.claims.in_order())
+
+    def leave_open(self, reason: str) -> None:
+        """Record why the runs do not show that the change works."""
+        self.claims[ClaimId(ClaimKind.PROCEDURE)].leave_open(Gap(GapKind.NOT_CHECKED, reason))
 
 
-def _simulate(spec: RunSpec) -> _Outcome:
+def simulate(case: tuple[RunSpec, int | None]) -> RunOutcome:
+    """Run a procedure. case: its spec, and the first step whose effects are wanted, if any."""
+    spec, first_step = case
     result = run(spec, is_one_of_many=True)
     crashed = next((event.nodes[0] for event in result.events if isinstance(event, Injected) and not event.error), None)
     failures = [
@@ -107,13 +131,12 @@ def _simulate(spec: RunSpec) -> _Outcome:
         begun = [event.step for event in result.events[: max(violation.events)] if isinstance(event, StepBegan)]
         message = f"{violation.rule}: {violation.message}"
         failures.append(StepFailure(max(begun, default=1), Harm.BREAKS_RULE, message, spec, crashed))
-    if failures:
-        return _Outcome(
-            min(failures, key=lambda failure: (list(Harm).index(failure.harm), failure.step)), (), crashed is not None
-        )
-    gaps = [gap.message for gap in result.gaps if gap.kind is not GapKind.NO_FAULT]
+    failure = min(failures, key=lambda failure: (list(Harm).index(failure.harm), failure.step), default=None)
+    # A role may have no node to crash at a step. `rehearse` demands that other runs have crashed one.
+    claims = [claim for claim in result.claims if {gap.kind for gap in claim.gaps} != {GapKind.NO_FAULT}]
     rivals = [side for event in result.events if isinstance(event, ClusterHealth) for side in event.rival_majorities]
-    return _Outcome(None, gaps, crashed is not None and not gaps, rivals)
+    effects = effects_of(result, first_step) if first_step else Effects()
+    return RunOutcome(claims, failure, effects, crashed is not None and result.verdict != UNKNOWN, rivals)
 
 
 def _crashes(change: PlannedChange, whole: RunSpec) -> Iterator[tuple[int, RunSpec]]:
@@ -144,46 +167,53 @@ def _returns(change: PlannedChange) -> Iterator[tuple[int, RunSpec]]:
         yield list(change.steps)[len(forward) - 1], change.spec_with([*forward, *back, *wait])
 
 
-def rehearse(
-    change: PlannedChange, must_roll_back: bool, jobs: int, make_pool: MakePool, watch: ProgressListener
-) -> Rehearsal:
-    """Simulate the change, in `jobs` processes."""
-    rehearsal = Rehearsal(change, must_roll_back, gaps=list(change.doubts), notes=list(change.notes))
+def rehearse(rehearsal: Rehearsal, jobs: int, make_pool: MakePool, watch: ProgressListener) -> None:
+    """Simulate the change in `jobs` processes, and add the results."""
+    change = rehearsal.change
+    rehearsal.claims.add([Claim(ClaimKind.PROCEDURE)])  # Only a run can settle it.
     if change.open_return:
-        (rehearsal.gaps if must_roll_back else rehearsal.notes).append(change.open_return)
+        (rehearsal.leave_open if rehearsal.must_roll_back else rehearsal.notes.append)(change.open_return)
     if not change.moves:
         if not change.doubts and not change.contradictions:
-            rehearsal.gaps.append("the planned files change no node's settings, so nothing was rehearsed")
-        return rehearsal
-    whole = change.spec_with(list(change.steps.values()))
+            rehearsal.leave_open("the planned files change no node's settings, so nothing was rehearsed")
+        return
 
-    def outcomes(doing: str, cases: Sequence[tuple[int, RunSpec]]) -> Iterator[tuple[int, _Outcome]]:
+    def outcomes(
+        doing: str, cases: Sequence[tuple[int, RunSpec]], measures: bool = False
+    ) -> Iterator[tuple[int, RunOutcome]]:
         watch.begin(doing, "runs", len(cases))
-        for index, result in enumerate(workers.run(spec for _, spec in cases)):
-            outcome = result or _Outcome(gaps=["a worker process died"])
+        for index, result in enumerate(workers.run((spec, step if measures else None) for step, spec in cases)):
             rehearsal.runs += 1
-            rehearsal.gaps += [gap for gap in outcome.gaps if gap not in rehearsal.gaps]
             watch.at(index + 1)
-            yield cases[index][0], outcome
+            died = Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.WORKER_DIED, "a worker process died")])
+            yield cases[index][0], result or RunOutcome([died])
 
-    with Workers(_simulate, jobs, make_pool) as workers:
-        ((_, plain),) = outcomes("rolling", [(0, whole)])
-        if plain.failure or plain.gaps:
+    with Workers(simulate, jobs, make_pool) as workers:
+        ((first, plain),) = outcomes("rolling", [(min(change.steps), change.whole)], measures=True)
+        moves = change.roll.with_last(change.moves, plain.effects.controllers.get(first, -1))
+        if change.spares_controller and moves != change.moves:
+            change = rehearsal.change = replace(change, moves=moves)
+            ((_, plain),) = outcomes("rolling", [(first, change.whole)], measures=True)
+        rehearsal.claims.add(plain.claims)
+        rehearsal.effects = plain.effects
+        if verdict_of(plain.claims) != VALID:
             rehearsal.failures += filter(None, [plain.failure])
-            return rehearsal
-        for step, outcome in outcomes("crashing a node at each step", list(_crashes(change, whole))):
+            return
+        for step, outcome in outcomes("crashing a node at each step", list(_crashes(change, change.whole))):
+            rehearsal.claims.add(outcome.claims)
             if outcome.has_crashed:
                 rehearsal.crashes[step] = rehearsal.crashes.get(step, 0) + 1
             if outcome.failure and all(failure.step != step for failure in rehearsal.failures):
                 rehearsal.failures.append(outcome.failure._replace(step=step))
         for step, outcome in outcomes("going back from each step", list(_returns(change))):
+            if rehearsal.must_roll_back or not outcome.failure:
+                rehearsal.claims.add(outcome.claims)
             if outcome.failure:
                 rehearsal.failures.append(outcome.failure._replace(step=step, harm=Harm.NO_RETURN))
     added = {node for step in change.steps.values() if step.action is Action.ADD for node in step.nodes}
     if not rehearsal.decisive and any(added.issuperset(side) for side in plain.rivals):
-        rehearsal.gaps.append("with another timing the new servers can elect a leader alone; add one at a time")
+        rehearsal.leave_open("with another timing the new servers can elect a leader alone; add one at a time")
     elif plain.rivals and not rehearsal.decisive:
         rehearsal.notes.append("for a while there are two majorities, which a network partition can split")
     if not any(rehearsal.crashes.values()):
-        rehearsal.gaps.append("no node could be crashed at any step")
-    return rehearsal
+        rehearsal.leave_open("no node could be crashed at any step")

@@ -2,6 +2,7 @@
 
 - On hosts, new nodes start first. Then the changed ones restart one at a time: ZooKeeper, controllers, brokers.
 - Kubernetes does the same from the highest ordinal down, and first removes the pods that are no longer wanted.
+- Strimzi goes from the lowest id up, takes the active controller last, and waits for the ISRs (KafkaRoller).
 - Compose recreates all changed containers at once.
 """
 
@@ -12,10 +13,12 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
 from fencepost.harness.cluster_files.described.description import Platform
+from fencepost.harness.cluster_files.described.own_settings import checked_lines
 from fencepost.harness.cluster_files.described.storage import DIRECTORY_SETTINGS
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID
+from fencepost.model.configuration.startup import Directories, directories_of
 from fencepost.model.procedures.settings import (
     ALL_ZOOKEEPERS,
     BOOTSTRAP_SERVERS,
@@ -80,9 +83,9 @@ class Roll:
             for other in (*self._today.values(), *self._planned.values())
             if (other.role is Role.ZOOKEEPER) == is_zookeeper
         ]
-        names = {name for other in alike for name in (*other.settings, *other.lists)}
+        names = {name for other in alike for name in (*_lines(other), *other.lists)}
         names.update(() if is_zookeeper else (VOTERS, BOOTSTRAP_SERVERS, MIGRATION))
-        values = dict(node.settings)
+        values = _lines(node)
         for name, servers in node.lists.items():
             values[name] = ",".join(str(self._id(server)) for server in servers) + (
                 node.chroot if name == CONNECT else ""
@@ -123,20 +126,17 @@ class Roll:
             MIGRATION in node.settings for node in self._today.values() if node.role is Role.CONTROLLER
         )
 
-    def moves(self, platform: Platform, restarts_all: bool) -> list[Move]:
-        """Return the moves of the rolling update.
-
-        restarts_all: Kafka's nodes restart even if their settings stay, as for a new image.
-        """
+    def moves(self, platform: Platform, is_strimzi: bool) -> list[Move]:
+        """Return the moves of the rolling update."""
         today, planned = self._today, self._planned
-        names = sorted(self._all, key=self._id, reverse=platform is Platform.KUBERNETES)
+        names = sorted(self._all, key=self._id, reverse=platform is Platform.KUBERNETES and not is_strimzi)
         names.sort(key=lambda name: _ORDER.index(self._all[name].role))
         changed = [
             name
             for name in names
             if name in today
             and name in planned
-            and (self.changed_settings(name) or (restarts_all and today[name].role is not Role.ZOOKEEPER))
+            and (self.changed_settings(name) or today[name].release != planned[name].release)
         ]
         new = groupby(
             (name for name in names if name not in today),
@@ -150,6 +150,8 @@ class Roll:
         ]
         removals = [Move([Step(Action.STOP, node)], [Step(Action.START, node)]) for node in leaving]
         restarts = [Move(self._restart(name, today, planned), self._restart(name, planned, today)) for name in changed]
+        if is_strimzi:
+            restarts = [Move(*map(_with_waits, move)) for move in restarts]
         if platform is Platform.COMPOSE:
             moves, stopped = [*removals, *additions, *restarts], tuple(self.ids[name] for name in changed)
             steps = _at_once([step for move in moves for step in move.steps], stopped)
@@ -161,6 +163,20 @@ class Roll:
             if platform is Platform.KUBERNETES
             else [*additions, *restarts, *removals]
         )
+
+    def with_last(self, moves: Sequence[Move], active: int) -> list[Move]:
+        """Return the moves with the active controller's restart after those of all nodes that can take its place."""
+        roles = (Role.CONTROLLER, Role.COMBINED) if self._spec.mode == "kraft" else (self._role_of(active),)
+        places = [
+            index
+            for index, ((step, *_), _) in enumerate(moves)
+            if step.action is Action.RESTART and self._role_of(step.nodes[0]) in roles
+        ]
+        ordered = iter(sorted(places, key=lambda index: moves[index].steps[0].nodes == (active,)))
+        return [moves[next(ordered) if index in places else index] for index in range(len(moves))]
+
+    def _role_of(self, node_id: object) -> Role | None:
+        return next((node.role for name, node in self._all.items() if self.ids[name] == node_id), None)
 
     def changed_settings(self, name: str) -> list[str]:
         """Return the names of the settings that change on a node, simulated or not."""
@@ -185,23 +201,43 @@ class Roll:
         restart = Step(
             Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
         )
-        if _keeps_folders(self._today[name], self._planned[name]):
+        if not folder_change(self._today[name], self._planned[name]).empties_disk:
             return [restart]
         return [replace(restart, action=Action.FORMAT), Step(Action.START, restart.nodes)]
 
 
-def _keeps_folders(today: DeployedNode, planned: DeployedNode) -> bool:
-    old, new = (
-        {
-            folder.strip().rstrip("/")
-            for name in FOLDER_SETTINGS
-            if name in node.others
-            for folder in node.others[name].split(",")
-        }
-        or {"the default"}
-        for node in (today, planned)
+def _lines(node: DeployedNode) -> dict[str, str]:
+    return {**node.settings, **({} if node.role is Role.ZOOKEEPER else checked_lines(node.others))}
+
+
+def _with_waits(steps: Sequence[Step]) -> list[Step]:
+    return [replace(step, until=Condition.IN_SYNC) if step.action is Action.RESTART else step for step in steps]
+
+
+class FolderChange(NamedTuple):
+    """What a node's planned folders mean for its simulated disk, and whether a run can show their harm."""
+
+    empties_disk: bool
+    is_simulated: bool
+
+
+def folder_change(today: DeployedNode, planned: DeployedNode) -> FolderChange:
+    """Compare a node's folders. A simulated disk is kept or replaced as a whole, and default folders are unknown."""
+    old, new = _folders(today), _folders(planned)
+    # A node in KRaft mode does not start if its metadata log is left among its partitions.
+    if old == new or (ROLES in today.settings and old.metadata in new.data - {new.metadata}):
+        return FolderChange(empties_disk=False, is_simulated=True)
+    before, after = old.data | {old.metadata}, new.data | {new.metadata}
+    is_known = "" not in before ^ after
+    return FolderChange(is_known and not old.data <= after, is_known and before.isdisjoint(after))
+
+
+def _folders(node: DeployedNode) -> Directories:
+    if node.role is not Role.ZOOKEEPER:
+        return directories_of(node.others)
+    return directories_of(
+        {"log.dirs": node.others.get("dataDir", ""), "metadata.log.dir": node.others.get("dataLogDir", "")}
     )
-    return old <= new
 
 
 def _at_once(steps: Sequence[Step], restarted: tuple[int, ...]) -> list[Step]:

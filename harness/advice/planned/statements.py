@@ -4,7 +4,7 @@ import re
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
-from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.described.description import Description, Platform
 from fencepost.harness.cluster_files.manifests.kubernetes import kind_of, name_of
 
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?([\w.-]+)\s*=(.*)", re.DOTALL)
@@ -54,6 +54,19 @@ def differing_statements(today: Description, planned: Description) -> list[State
     return sorted(one for one in differing if one.value != _EMPTY or one.path not in filled)
 
 
+def uses_of(variable: Statement, description: Description) -> list[Statement]:
+    """Return the statements of Compose's services that refer to a variable of an environment file, with its value."""
+    if description.platform is not Platform.COMPOSE or len(variable.path) > 1:
+        return []
+    stated = sorted(one for one in statements_of(description) if one.path[0] == "services")
+    # Through an env_file, a server may get the variable itself.
+    if any("env_file" in one.path and one.path[1] not in description.other_services for one in stated):
+        return []
+    name, value = re.escape(variable.path[0]), variable.value.strip("\"'")
+    reference = re.compile(rf"\${name}\b|\$\{{{name}\b[^}}]*\}}")
+    return [one._replace(value=value.join(reference.split(one.value))) for one in stated if reference.search(one.value)]
+
+
 def _of_value(path: tuple[str, ...], value: Any) -> Iterator[Statement]:
     if isinstance(value, dict) and value:
         for key, inner in value.items():
@@ -68,8 +81,9 @@ def _of_value(path: tuple[str, ...], value: Any) -> Iterator[Statement]:
                 yield from _of_value((*path, str(item.get("name", index) if isinstance(item, dict) else index)), item)
     elif isinstance(value, str) and "\n" in value:
         yield from _of_lines(path, value, "text")
-    elif value and path:
-        yield Statement(path, str(value))
+    elif path and not isinstance(value, dict):
+        # An empty value can switch a default off, as `command: []` does.
+        yield Statement(path, str(value) if value or value == "" else _EMPTY)
     elif isinstance(value, dict) and path:
         yield Statement(path, _EMPTY)
 

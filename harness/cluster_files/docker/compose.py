@@ -140,7 +140,11 @@ def _may_affect(service: ComposeService, servers: Sequence[ComposeService]) -> b
         bool(_NAMED_AS_A_NODE.fullmatch(service.name))
         or administers_cluster(service.command)
         or any(service.volume_sources & server.volume_sources for server in servers)
-        or any(folder.is_relative_to(own.resolve()) for own in service.mounts.values() for folder in folders)
+        or any(
+            folder.is_relative_to(own.resolve()) or own.resolve().is_relative_to(folder)
+            for own in service.mounts.values()
+            for folder in folders
+        )
     )
 
 

@@ -314,10 +314,6 @@ def test_a_file_of_another_release_is_taken():
             "min.insync.replicas=3: must be at most default.replication.factor (2)",
         ),
         ("default.replication.factor=4", "must be a whole number from 1 to 3, the number of brokers"),
-        (
-            "min.insync.replicas=2\noffsets.topic.replication.factor=1",
-            "min.insync.replicas=2: must be at most offsets.topic.replication.factor (1)",
-        ),
     ],
 )
 def test_contradictions_between_values(text, words):
@@ -468,3 +464,9 @@ def test_a_name_of_a_later_release_is_checked_as_that_release_does(line, version
 def test_a_value_that_later_releases_allow_is_read_without_a_warning_for_them(version, is_warned):
     properties = parse_properties(f"{COMBINED}\nshare.coordinator.append.linger.ms=-1\n", "f")
     assert bool(read_server_file(properties, "kraft", version)[0].remarks) == is_warned
+
+
+@pytest.mark.parametrize("given", [{}, {"min.insync.replicas": "2"}])
+def test_few_replicas_of_the_offsets_do_not_lower_the_minimum_of_other_topics(given):
+    config = effective_config("campaign", {"offsets.topic.replication.factor": "1", **given}, 3)
+    assert config.kafka.min_insync_replicas == 2

@@ -54,7 +54,6 @@ _OWN = ("kafka_version", "brokers")
 #: The options that need the table of failures.
 _OF_TABLE = (
     "must_survive",
-    "must_stay_writable",
     "rows",
     "permanent",
     "not_a_store",
@@ -73,7 +72,6 @@ class AdviseOptions(SimulationOptions):
     show_input: bool
     planned: tuple[Path, ...]
     must_roll_back: bool
-    assume: tuple[str, ...]
     permanent: tuple[str, ...]
     ordinary_topics: tuple[str, ...]
     volume_size: str | None = None
@@ -111,8 +109,11 @@ class AdviseOptions(SimulationOptions):
 @Option(
     "--must-stay-writable",
     _ROWS,
-    "For CI: exit with 1 if one of these failures blocks writes until it is repaired.",
+    "For CI: exit with 1 if one of these failures blocks writes until it is repaired. With --planned or "
+    "--migration it needs no row.",
     multiple=True,
+    is_flag=False,
+    flag_value="",
 )
 @Option(
     "--rows",
@@ -213,10 +214,7 @@ def advise(options: AdviseOptions) -> int:
     refuse(
         (
             "must_survive",
-            "must_stay_writable",
             "rows",
-            "assume",
-            "kafka_version",
             "permanent",
             "not_a_store",
             "volume_size",
@@ -225,18 +223,28 @@ def advise(options: AdviseOptions) -> int:
     )
     counts = migration_advice.numbers(options.partitions, options.topics)
     description = describe_cluster(options)
+    migration_advice.assume_release(description, options.kafka_version)
+    vouched, rows = _vouched(options), _writable_rows(options)
     if is_in_progress(description):
-        return planned_advice.print_progress(description, form, options.junit)
+        return planned_advice.print_progress(description, form, options, vouched, rows)
     migration_advice.check_files(options, description)
-    options = replace(options, mode="migration", profile=options.profile or "kafka-defaults")
+    options = replace(options, mode="migration", kafka_version=None, profile=options.profile or "kafka-defaults")
     asked = build_spec(options.first, options, lists_preconditions=True, description=description)
+    rehearsal = migration_advice.readiness(asked, description, options, vouched, rows)
     return migration_advice.advise_migration(
-        asked, *counts, options.jobs, form, options.dask, options.junit, advise_input.example_of(options, asked)
+        asked,
+        rehearsal,
+        *counts,
+        options.jobs,
+        form,
+        options.dask,
+        options.junit,
+        advise_input.example_of(options, asked),
     )
 
 
 def _advise_planned(options: AdviseOptions, form: str) -> int:
-    from fencepost.harness.advice.planned.rehearsal import rehearse
+    from fencepost.harness.advice.planned.rehearsal import Rehearsal, rehearse
     from fencepost.harness.cli.commands.advise import planned as planned_advice
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal.junit import remove_junit
@@ -250,10 +258,11 @@ def _advise_planned(options: AdviseOptions, form: str) -> int:
     change = planned_advice.read_change(
         options.first, options, describe_cluster(options), options.planned, _vouched(options)
     )
+    rehearsal = Rehearsal(change, options.must_roll_back, _writable_rows(options))
     check_store(options.store)
     remove_junit(options.junit)
     with pools(options.dask, options.jobs) as make_pool, ProgressDisplay() as watch:
-        rehearsal = rehearse(change, options.must_roll_back, options.jobs, make_pool, watch)
+        rehearse(rehearsal, options.jobs, make_pool, watch)
     return planned_advice.print_rehearsal(rehearsal, options, form)
 
 
@@ -267,6 +276,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.cli.commands.advise import output as advise_output
     from fencepost.harness.cli.commands.advise import patch as advise_patch
     from fencepost.harness.cli.commands.advise import planned as planned_advice
+    from fencepost.harness.cli.commands.advise.migration import assume_release
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
@@ -286,8 +296,12 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     description = describe_cluster(options)
     progress = migration_progress.progress_of(description) if migration_progress.is_migrating(description) else None
     if progress and migration_progress.has_both_modes(description):
-        refuse(_OF_TABLE, "the files are those of a migration in progress, which has no table; use --migration")
-        return planned_advice.print_progress(description, form, options.junit)
+        refuse(
+            (*_OF_TABLE, "must_stay_writable"),
+            "the files are those of a migration in progress, which has no table; use --migration",
+        )
+        assume_release(description, options.kafka_version)
+        return planned_advice.print_progress(description, form, options, _vouched(options))
     if progress:
         description.release = description.release or migration_progress.MIGRATING_RELEASE
     asked = build_spec(
@@ -375,6 +389,20 @@ def _rows(option: str, texts: Iterable[str]) -> tuple[str, ...]:
     if not all(rows):
         raise InputError(f"{option}: a row's name is empty; give names such as broker,disk")
     return tuple(dict.fromkeys(rows))
+
+
+def _writable_rows(options: AdviseOptions) -> tuple[str, ...]:
+    """Return the rows of --must-stay-writable for a rehearsal. Raises InputError for one that it does not answer."""
+    from fencepost.harness.advice.planned.effects import ROLL, WRITABLE_ROWS
+
+    rows = _rows("--must-stay-writable", (given or ROLL for given in options.must_stay_writable))
+    for row in rows:
+        if row not in WRITABLE_ROWS:
+            raise InputError(
+                f"--must-stay-writable {row}: a rehearsal has only the rows {' and '.join(WRITABLE_ROWS)}; "
+                "for others, assess the files alone"
+            )
+    return rows
 
 
 def _forecast(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "RetentionForecast":

@@ -3,17 +3,24 @@
 The command calls `numbers` and `check_files` to validate its options, reads the user's files, and then calls
 `advise_migration`. The answer, as text, Markdown or JSON, has two parts:
 
-- Readiness: the preconditions of a migration that the brokers' settings do not meet. With one that `blocks`, Kafka
-  refuses to migrate. The others are only worth a check. This part alone decides the exit code.
+- Readiness: the conclusion from the nodes' releases, the preconditions of their settings, and an ordinary run of the
+  steps. This part alone decides the exit code.
 - The steps, from a simulated migration of that size: how long each takes (`advice.figures_us`), the worst effect of one
   crash during it (`advice.crashes`), and how to roll it back. `WORDS` has the fixed texts of each step.
 """
 
+from collections.abc import Collection
 from dataclasses import asdict, replace
 from pathlib import Path
 
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.advice.assessing import migration
 from fencepost.harness.advice.cluster.example import ExampleCluster
+from fencepost.harness.advice.planned.claims import FileCheck
+from fencepost.harness.advice.planned.migration_progress import migrating_releases
+from fencepost.harness.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
 from fencepost.harness.advice.wording import migration_words
 from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise.output import escaped
@@ -22,16 +29,19 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.guarantees import invariant_lines
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.run_options.configuration_files import mode_of_nodes
+from fencepost.harness.run_options.configuration_files import mode_of_nodes, named
 from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
+from fencepost.harness.simulation.spec.release_defaults import release_of
+from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.text.durations import measured_duration
 from fencepost.model.configuration.startup import PROTOCOL_VERSION
 
@@ -53,6 +63,14 @@ def check_files(options: ClusterOptions, description: Description) -> None:
         )
 
 
+def assume_release(description: Description, release: str | None) -> None:
+    """Give the release of --kafka-version to each node whose files state none. Raises InputError."""
+    if release is not None:
+        release = release_of("migration", release, None).name.lstrip("vV")
+        description.node_releases = {name: description.release_of(name) or release for name, _ in description.nodes}
+        description.release = description.release or release
+
+
 def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
     """Return (partitions, topics), with defaults for those not given. Raises InputError."""
     count = partitions or (1_000 if topics is None else topics * _PARTITIONS_PER_TOPIC)
@@ -63,8 +81,26 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
     return count, topics or -(-count // _PARTITIONS_PER_TOPIC)  # rounded up
 
 
+def readiness(
+    asked: RunOptions,
+    description: Description,
+    options: ClusterOptions,
+    vouched: Collection[FactName],
+    rows: Collection[str],
+) -> MigrationRehearsal:
+    """Check the files, and run the steps. vouched, rows: the names of --assume and --must-stay-writable."""
+    blocking, notes = _preconditions(asked, blocks=True), _preconditions(asked, blocks=False)
+    checks = [
+        migrating_releases(description),
+        FileCheck(ClaimKind.FILES, asked.spec.shape.brokers, blocking, notes=notes),
+    ]
+    spec, typed = replace(asked.spec, draws_cluster=False), named("--broker-property", options.broker_property)
+    return rehearse_migration(spec, description, checks, typed, FactName.ALL_READ in vouched, rows)
+
+
 def advise_migration(
     asked: RunOptions,
+    rehearsal: MigrationRehearsal,
     partitions: int,
     topics: int,
     jobs: int,
@@ -73,7 +109,7 @@ def advise_migration(
     junit: Path | None,
     example: ExampleCluster | None,
 ) -> int:
-    """Print the answer in the given format. The exit code is 1 if a setting blocks the migration.
+    """Print the answer in the given format, and return the exit code of the rehearsal's verdict.
 
     asked: what was read from the options and files: the cluster to simulate (`spec`), its unmet `preconditions`, and
     the settings that are not simulated but could matter (`may_decide`, in words `warnings`).
@@ -82,6 +118,8 @@ def advise_migration(
     spec = replace(asked.spec, draws_cluster=False)  # no random settings
     cluster = cluster_under_test(spec)  # its description for the output
     is_blocked = any(precondition.blocks for precondition in asked.preconditions)
+    conclusion, headline = rehearsal.conclusion, _headline(rehearsal.conclusion)
+    doubts = [gap.message for gap in conclusion.gaps]
     upgraded = dict(spec.properties)
     if is_blocked:
         # Simulate the cluster after the needed changes. Its inter.broker.protocol.version may be too old to migrate.
@@ -95,23 +133,35 @@ def advise_migration(
     with pools(dask, jobs) as make_pool, ProgressDisplay() as watch:
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
-        readiness = {
-            "ready": not is_blocked,
+        verdict = {
+            "ready": conclusion.verdict == VALID,
+            "verdict": conclusion.verdict,
+            "obstacles": rehearsal.obstacles,
+            "doubts": doubts,
+            "notes": rehearsal.notes,
             "preconditions": [precondition._asdict() for precondition in asked.preconditions],
         }
         # "judged" is the configuration that was simulated.
         data = {"judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide}
-        output.print_json(data | readiness | {"example_cluster": example and asdict(example)})
+        output.print_json(data | verdict | conclusion.to_json() | {"example_cluster": example and asdict(example)})
     elif form == "markdown":
         # `surprises` are remarks on settings that may not do what the user expects.
-        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *asked.warnings], asked)
+        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *asked.warnings], rehearsal)
     else:
-        _print_text(advice, asked)
-    details = (*_preconditions(asked, blocks=True), f"replay: {typed_command()}")
-    write_junit(
-        junit, "advise", lambda: [JunitCase("migration", "invalid" if is_blocked else "valid", _NOT_READY, details)]
-    )
-    return EXIT_INVALID if is_blocked else EXIT_VALID
+        _print_text(advice, rehearsal)
+    details = (*rehearsal.obstacles, *doubts, f"replay: {typed_command()}")
+    write_junit(junit, "advise", lambda: [JunitCase("migration", conclusion.verdict, headline, details)])
+    return EXIT_CODES[conclusion.verdict]
+
+
+def _headline(conclusion: Conclusion) -> str:
+    """Return the line that precedes the estimates, or "" if the cluster is ready."""
+    violated = {claim.kind for claim in conclusion.claims if claim.violations}
+    if violated & {ClaimKind.FILES, ClaimKind.RELEASE}:
+        return _NOT_READY
+    if violated:
+        return f"NOT READY: the simulated migration {'blocks writes' if violated == {ClaimKind.WRITABLE} else 'fails'}"
+    return "" if conclusion.verdict == VALID else "UNKNOWN: the migration was not fully rehearsed"
 
 
 def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
@@ -122,34 +172,40 @@ def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
     ]
 
 
-def _print_text(advice: migration.MigrationAdvice, asked: RunOptions) -> None:
+def _print_text(advice: migration.MigrationAdvice, rehearsal: MigrationRehearsal) -> None:
     page = Printer()
     page.line()
-    if blocking := _preconditions(asked, blocks=True):
-        page.line((_NOT_READY, "bold"))
+    blocking = rehearsal.obstacles
+    if headline := _headline(rehearsal.conclusion):
+        page.line((headline, "bold"))
         page.listed("change", blocking, indent=2)
+        page.listed("unknown", [gap.message for gap in rehearsal.conclusion.gaps], indent=2)
         page.line()
     heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
     page.line(
         (f"{heading} {sizes(advice)}", "bold"), "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold")
     )
-    if notes := _preconditions(asked, blocks=False):
-        page.listed("check", notes, indent=2)
+    page.listed("check", rehearsal.notes, indent=2)
     page.listed("downtime", [totals(advice)], indent=2)
     for number, (step, words) in enumerate(WORDS.items(), 1):
         page.line((f"  {number} {words.does}", "bold"), f"  {measured_duration(advice.figures_us[step])}")
+        if downtime := rehearsal.downtime.get(number):
+            page.listed("downtime", [downtime.words], indent=4)
         page.listed("worst   ", [worst(advice.crashes[step])], indent=4)
         page.listed("rollback", [words.back], indent=4)
+    page.listed("checked", invariant_lines(rehearsal.conclusion.claims), indent=2)
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
 
-def _print_markdown(advice: migration.MigrationAdvice, cluster: list[str], asked: RunOptions) -> None:
-    blocking = [f"- {escaped(line)}" for line in _preconditions(asked, blocks=True)]
-    notes = [f"- {escaped(line)}" for line in _preconditions(asked, blocks=False)]
+def _print_markdown(advice: migration.MigrationAdvice, cluster: list[str], rehearsal: MigrationRehearsal) -> None:
+    blocking = [
+        f"- {escaped(line)}" for line in (*rehearsal.obstacles, *(gap.message for gap in rehearsal.conclusion.gaps))
+    ]
+    notes = [f"- {escaped(line)}" for line in rehearsal.notes]
     lines = [
         *(f"> {escaped(line)}  " for line in cluster),
         "",
-        *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
+        *([f"**{_headline(rehearsal.conclusion)}**", "", *blocking, ""] if blocking else []),
         *(["Check before you begin:", "", *notes, ""] if notes else []),
         f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
         f"{measured_duration(advice.figures_us['total'])}; {totals(advice)}",

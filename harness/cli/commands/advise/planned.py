@@ -5,23 +5,28 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.advice.planned.change import PlannedChange, planned_change
+from fencepost.harness.advice.planned.claims import UNKNOWN_ROLL, FileCheck, conclusion_of, obstacles_of
+from fencepost.harness.advice.planned.effects import Effects, StepDowntime
 from fencepost.harness.advice.planned.migration_progress import STAGE_WORDS, before_migration, is_migrating, progress_of
+from fencepost.harness.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
 from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
 from fencepost.harness.advice.wording.migration_words import WORDS
 from fencepost.harness.advice.wording.words import Section
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.advise.output import markdown_lines, print_sections
 from fencepost.harness.cli.options import typed_command
-from fencepost.harness.cluster_files.described.description import Description
+from fencepost.harness.cluster_files.described.description import Description, Platform, roles_of
 from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.guarantees import invariant_lines
 from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 from fencepost.harness.run_options.configuration_files import named
-from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.given import DEFAULT_SEED, SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
@@ -31,6 +36,8 @@ from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
 from fencepost.histories.text.plurals import count
 from fencepost.model.procedures.steps import Action, Step
 
+_BLOCKED = "writes stop while a broker is down"
+
 
 def read_change(
     seed: int, options: SimulationOptions, today: Description, paths: Sequence[Path], vouched: Collection[FactName]
@@ -38,6 +45,8 @@ def read_change(
     """Read the planned files, and compare them with today's. Raises InputError."""
     if not options.files:
         raise InputError("--planned: give today's files too, with --cluster-file")
+    if today.platform is Platform.MSK:
+        raise InputError(f"--planned: {UNKNOWN_ROLL}; assess the planned files without --planned")
     planned = read_cluster_files(paths, options.chart_version)
     first = before_migration(today) if is_migrating(today) else today
     run_options = build_spec(seed, options, prints_notes=False, any_release=True, description=first)
@@ -45,18 +54,19 @@ def read_change(
     if options.zookeeper_properties and not planned.zookeeper_properties:
         raise InputError("--planned: give ZooKeeper's file with it too, even if that does not change")
     for description in (today, planned):
-        description.release = options.kafka_version or description.release
+        if options.kafka_version:
+            description.release, description.node_releases = options.kafka_version, {}
     release = release_defaults.release_of(run_options.spec.mode, options.kafka_version, run_options.release)
     spec = release_defaults.with_release_defaults(run_options.spec, release)
     typed = [setting.name for setting in named("--broker-property", options.broker_property)]
-    change = planned_change(spec, today, planned, typed, vouched)
-    assumed = [] if release.source else [f"Kafka {release.name} is assumed; see --kafka-version"]
-    return replace(change, notes=[*change.notes, *assumed])
+    return planned_change(spec, today, planned, typed, vouched)
 
 
 def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str) -> int:
     """Store the run of the first failure, print the answer, and return the exit code."""
-    change, replay = rehearsal.change, None
+    change, effects, conclusion, replay = rehearsal.change, rehearsal.effects, rehearsal.conclusion, None
+    writes, doubts = rehearsal.writes, [gap.message for gap in conclusion.gaps]
+    of_writes = [*writes.obstacles, *(doubt for doubt in writes.doubts if doubt not in doubts)]
     if rehearsal.failures:
         try:
             replay = output.replay_line(str(store_run(run(rehearsal.failures[0].spec), options.store, name="planned")))
@@ -64,7 +74,9 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
             output.warn_unstored([str(error)])
     renamed = [f"{name} is {node_id}" for name, node_id in change.roll.ids.items() if name != f"node {node_id}"]
     notes = [
+        *change.notes,
         *rehearsal.notes,
+        *effects.notes,
         *([f"in the simulation, {', '.join(renamed)}"] if renamed and rehearsal.failures else []),
     ]
     if (first := min(change.steps, default=1)) > 1:
@@ -72,22 +84,33 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
     lines = [
         *(("why", failure.message) for failure in rehearsal.failures[:1]),
         *(("change", text) for text in change.contradictions),
-        *(("unknown", gap) for gap in rehearsal.gaps),
+        *(("unknown", gap) for gap in doubts),
+        *(("writes", text) for text in of_writes),
+        *(("setting", setting.message) for setting in effects.settings),
     ]
     steps = [
-        (f"{number}.", f"{_step_words(change, step)}: {_result(rehearsal, number)}")
+        (f"{number}.", f"{_step_words(change, step)}: {_result(rehearsal, number)}{_downtime_words(effects, number)}")
         for number, step in change.steps.items()
     ]
     sections = [
-        Section(_headline(rehearsal), lines=lines),
+        Section(_headline(rehearsal, conclusion.verdict), lines=lines),
         Section(
             f"The roll, in {count(rehearsal.runs, 'simulated run')}",
-            lines=[*steps, *(("note", note) for note in notes)],
+            lines=[
+                *steps,
+                *(("checked", line) for line in invariant_lines(conclusion.claims)),
+                *(("note", note) for note in notes),
+            ],
         ),
     ]
     data = {
         "steps": [
-            {"step": number, "action": _step_words(change, step), "crashes": rehearsal.crashes.get(number, 0)}
+            {
+                "step": number,
+                "action": _step_words(change, step),
+                "crashes": rehearsal.crashes.get(number, 0),
+                **_downtime_data(effects, number),
+            }
             for number, step in change.steps.items()
         ],
         "failures": [
@@ -97,27 +120,50 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
         "differences": asdict(change.differences),
         "node_ids": change.roll.ids,
         "obstacles": change.contradictions,
-        "doubts": rehearsal.gaps,
+        "doubts": doubts,
+        "blocked_writes": of_writes,
+        "settings": [setting._asdict() for setting in effects.settings],
         "notes": notes,
         "replay": replay,
     }
-    code = _answer("planned change", rehearsal.verdict, sections, data, form, options.junit)
+    code = _answer("planned change", conclusion, sections, data, form, options.junit)
     if replay and form == "text":
         output.print_replay_lines(Printer(), replay, explains=True)
     return code
 
 
-def _headline(rehearsal: Rehearsal) -> str:
+def _downtime_words(effects: Effects, step: int) -> str:
+    if step in effects.downtime:
+        return f"; downtime: {effects.downtime[step].words}"
+    return f"; no {'further ' * bool(effects.downtime)}downtime" if step in effects.controllers else ""
+
+
+def _downtime_data(effects: Effects, step: int) -> dict[str, Any]:
+    downtime = effects.downtime.get(step, StepDowntime(0, False, ""))
+    was_taken = step in effects.controllers
+    return {"downtime_us": downtime.length_us if was_taken else None, "blocks_writes": downtime.blocks_writes}
+
+
+def _headline(rehearsal: Rehearsal, verdict: Verdict) -> str:
     if (failure := rehearsal.decisive) and failure.harm is Harm.NO_RETURN:
         return f"NOT SAFE: after {_no_return_words(rehearsal.change, failure)}."
     if failure:
         return f"NOT SAFE: at step {failure.step} the cluster {_harm_words(rehearsal.change, failure)}."
-    if rehearsal.verdict == INVALID:
+    blocked = [_BLOCKED] if rehearsal.writes.obstacles else []
+    if verdict == INVALID and blocked and not rehearsal.change.contradictions:
+        return f"NOT SAFE: {_BLOCKED}."
+    if verdict == INVALID:
         return "NOT SAFE: the planned files do not fit together, or do not fit today's cluster."
-    if rehearsal.verdict == UNKNOWN:
+    if verdict == UNKNOWN:
         return "UNKNOWN: the change was not fully rehearsed."
-    if rehearsal.failures:
-        return f"PASSED, but after {_no_return_words(rehearsal.change, rehearsal.failures[0])}."
+    ignored = [setting.name for setting in rehearsal.effects.settings if setting.ignored]
+    caveats = [
+        *blocked,
+        *([f"the change of {some(ignored)} has no effect"] if ignored else []),
+        *(f"after {_no_return_words(rehearsal.change, failure)}" for failure in rehearsal.failures[:1]),
+    ]
+    if caveats:
+        return f"PASSED, but {', and '.join(caveats)}."
     return "PASSED: the cluster works and has all its data, also with a crash at each step."
 
 
@@ -153,43 +199,74 @@ def _result(rehearsal: Rehearsal, step: int) -> str:
     return f"passed with {crashes} {'crash' if crashes == 1 else 'crashes'}" if crashes else "no crash tried"
 
 
-def print_progress(description: Description, form: str, junit: Path | None) -> int:
+def _rehearse_rest(
+    description: Description,
+    of_files: Sequence[FileCheck],
+    options: SimulationOptions,
+    vouched: Collection[FactName],
+    rows: Collection[str],
+) -> MigrationRehearsal:
+    """Run a migration that is in progress from its beginning, if its files are complete and fit together."""
+    if any(check.obstacles or check.doubts for check in of_files):
+        notes = [note for check in of_files for note in check.notes]
+        return MigrationRehearsal(conclusion_of(of_files), obstacles_of(of_files), notes)
+    first = before_migration(description)
+    controllers = sum("controller" in roles_of(own) for _, own in description.nodes)
+    options = replace(options, mode="migration", kafka_version=None, controllers=controllers)
+    spec = build_spec(DEFAULT_SEED, options, lists_preconditions=True, prints_notes=False, description=first).spec
+    typed = named("--broker-property", options.broker_property)
+    return rehearse_migration(spec, first, of_files, typed, FactName.ALL_READ in vouched, rows)
+
+
+def print_progress(
+    description: Description,
+    form: str,
+    options: SimulationOptions,
+    vouched: Collection[FactName],
+    writable_rows: Collection[str] = (),
+) -> int:
     """Print each node's step of a migration, and whether the next can succeed. Return the exit code."""
-    progress = progress_of(description)
+    progress = progress_of(description, vouched)
+    conclusion, obstacles, notes, downtime = _rehearse_rest(
+        description, progress.checks, options, vouched, writable_rows
+    )
+    doubts = [gap.message for gap in conclusion.gaps]
     next_step = f"step {progress.next_step} of the migration ({list(WORDS.values())[progress.next_step - 1].does})"
     headline = {
         VALID: f"READY: by the files, {next_step} can succeed.",
         INVALID: f"NOT READY: {next_step} cannot succeed.",
         UNKNOWN: f"UNKNOWN: the files do not show whether {next_step} can succeed.",
-    }[progress.verdict]
+    }[conclusion.verdict]
     checks = {
         3: "before step 4, check that the active controller's ZkMigrationState is MIGRATION",
         5: "there is no rollback after this step",
     }
     check = checks.get(progress.next_step, "the controllers must be formatted with the id in ZooKeeper's /cluster/id")
     lines = [
-        *(("change", text) for text in progress.obstacles),
-        *(("unknown", text) for text in progress.doubts),
-        ("note", check),
+        *(("change", text) for text in obstacles),
+        *(("unknown", text) for text in doubts),
+        *(("downtime", f"step {step}: {one.words}") for step, one in downtime.items() if step >= progress.next_step),
+        *(("note", note) for note in (check, *notes)),
     ]
     nodes = [(f"step {node.stage}", f"{node.name}: {STAGE_WORDS[node.stage]}") for node in progress.nodes]
     data = {
-        "ready": progress.verdict == VALID,
+        "ready": conclusion.verdict == VALID,
         "next_step": progress.next_step,
         "nodes": [{"name": node.name, "source": node.source, "step": int(node.stage)} for node in progress.nodes],
-        "obstacles": progress.obstacles,
-        "doubts": progress.doubts,
+        "obstacles": obstacles,
+        "doubts": doubts,
+        "notes": notes,
     }
     sections = [Section(headline, lines=lines), Section("The last step in each node's file", lines=nodes)]
-    return _answer("migration", progress.verdict, sections, data, form, junit)
+    return _answer("migration", conclusion, sections, data, form, options.junit)
 
 
 def _answer(
-    name: str, verdict: Verdict, sections: Sequence[Section], data: dict[str, Any], form: str, junit: Path | None
+    name: str, conclusion: Conclusion, sections: Sequence[Section], data: dict[str, Any], form: str, junit: Path | None
 ) -> int:
-    headline = sections[0].heading
+    verdict, headline = conclusion.verdict, sections[0].heading
     if form == "json":
-        output.print_json({"verdict": verdict, "headline": headline, **data})
+        output.print_json({"verdict": verdict, "headline": headline, **data, **conclusion.to_json()})
     elif form == "markdown":
         say(*markdown_lines(sections)[1:])
     else:

@@ -195,11 +195,13 @@ class Downtime:
         return [f"median / worst{scale}: {figures}", *(outage_words(outage, times) for outage in shown)]
 
 
-def outage_words(outage: Outage, times: int) -> str:
+def outage_words(outage: Outage, times: int, with_cause: bool = True) -> str:
     """Describe an outage: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration(outage.length_us * times)
     why = ", ".join(text for text in (outage.fault or NO_FAULT, outage.setting) if text)
     to_the_end = "" if outage.ended else ", until the run ended"
     if outage.ended and outage.until_back:
         to_the_end = ", until a broker was back"
-    return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end} ({why})"
+    return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end}" + (
+        f" ({why})" if with_cause else ""
+    )

@@ -19,7 +19,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.startup import PROTOCOL_VERSION
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER, whole_number
 from fencepost.model.procedures.settings import MEMBERSHIP, ROLES, SERVERS
-from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Role, Step
+from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Group, Role, Step
 
 AUTO_JOIN, AUTHORIZER = "controller.quorum.auto.join.enable", "authorizer.class.name"
 #: Besides its role, a broker needs these changes to start in KRaft mode, if it has such lines.
@@ -136,19 +136,24 @@ def _bears(item: Property, spec: RunSpec) -> bool:
 
 def _may_join(spec: RunSpec) -> bool:
     """Return whether a controller with auto join can run while it is no voter (KIP-853, KAFKA-19850)."""
-    stopped, outside = set[int](), set[int]()
+    joining, stopped, outside = set[int](), set[int](), set[int]()
     for number, node_id, settings in settings_by_step(spec):
+        joins = settings.is_controller and settings[AUTO_JOIN].lower() == "true"
+        joining |= {node_id} if joins else set()
         if not number:
             continue
         step = _steps(spec)[number - 1]
-        is_named = isinstance(step.nodes, tuple) and node_id in step.nodes  # A role may turn out to mean another node.
+        # Any other role may turn out to mean another node.
+        is_named = step.nodes is Group.CONTROLLERS or (isinstance(step.nodes, tuple) and node_id in step.nodes)
+        if is_named and not joins and step.settings.keys() & {AUTO_JOIN, ROLES}:
+            joining.discard(node_id)
         if step.action in (Action.START, Action.RESTART, Action.ADD):
             stopped.discard(node_id)
         elif is_named and step.action in (Action.STOP, Action.KILL, *REMOVALS, *_NEW_DISKS):
             stopped.add(node_id)
         if step.action in (Action.REMOVE_VOTER, Action.ADD, *_NEW_DISKS) or ROLES in step.settings:
             outside.add(node_id)
-        if node_id in outside - stopped and settings.is_controller and settings[AUTO_JOIN].lower() == "true":
+        if node_id in (joining & outside) - stopped:
             return True
     return False
 

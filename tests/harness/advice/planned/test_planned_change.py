@@ -1,19 +1,26 @@
 """`advise --planned`, and the files of a migration in progress."""
 
 import json
-from pathlib import Path
 
 import pytest
 from cluster_forms import STATEFUL_SET
+from planned_files import (
+    ENSEMBLE,
+    GROWN,
+    MIGRATING,
+    SLOWER,
+    SMALL,
+    change_of,
+    chart,
+    compose,
+    folder,
+    hybrid,
+    kraft,
+    on_zookeeper,
+    rehearsed,
+    strimzi,
+)
 
-from fencepost.harness.cli.commands.advise.planned import read_change
-from fencepost.harness.run_options.configuration_files import describe_cluster
-from fencepost.harness.run_options.given import SimulationOptions
-
-SHARED = "log.dirs=/var/lib/kafka\noffsets.topic.replication.factor=1\n"
-ENSEMBLE = "zookeeper.connect=z1:2181,z2:2181,z3:2181/kafka\n"
-ENABLED = "zookeeper.metadata.migration.enable=true\n"
-SLOWER = "replica.lag.time.max.ms=40000\n"
 SOAK = pytest.mark.soak
 
 
@@ -22,73 +29,12 @@ def _in_folder(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
 
-def quorum(*voters: int) -> str:
-    listed = ",".join(f"{voter}@c{voter}:9093" for voter in voters)
-    return f"controller.quorum.voters={listed}\ncontroller.listener.names=CONTROLLER\n"
-
-
-def kraft(node: int, *voters: int) -> str:
-    own = "controller\nlisteners=CONTROLLER://:9093" if node in voters else "broker"
-    return f"{SHARED}node.id={node}\nprocess.roles={own}\n{quorum(*voters)}"
-
-
-def on_zookeeper(node: int) -> str:
-    return f"{SHARED}broker.id={node}\n{ENSEMBLE}"
-
-
-def hybrid(node: int) -> str:
-    return (
-        on_zookeeper(node)
-        + ENABLED
-        + quorum(3000)
-        + "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n"
-    )
-
-
-MIGRATING = kraft(3000, 3000) + ENSEMBLE + ENABLED
-SMALL = [kraft(1, 101), kraft(101, 101)]
-GROWN = [kraft(node, 101, 102, 103) for node in (1, 101, 102, 103)]
-
-
-def folder(name: str, files: list[str]) -> str:
-    Path(name).mkdir(exist_ok=True)
-    for index, text in enumerate(files):
-        Path(name, f"{index}.properties" if text.startswith(SHARED) else "values.yaml").write_text(text)
-    return name
-
-
-def rehearsed(command, today: list[str], planned: list[str], *options: str) -> tuple[int, dict]:
-    files = ("--cluster-file", folder("today", today), "--planned", folder("planned", planned))
-    code, printed, error = command("advise", *files, "--json", "--jobs=1", *options)
-    assert printed, error
-    return code, json.loads(printed)
-
-
 def test_a_harmless_change_passes_with_crashes(command):
     code, answer = rehearsed(command, SMALL, [SMALL[0] + SLOWER, SMALL[1]])
     assert (code, answer["failures"]) == (0, []), answer
     assert [(step["action"], step["crashes"] > 1) for step in answer["steps"]] == [
         ("restart node 1 (replica.lag.time.max.ms)", True)
     ]
-
-
-def compose(*cluster_ids: str) -> list[str]:
-    def service(node: int, cluster_id: str) -> dict:
-        settings = dict(line.split("=") for line in kraft(node, 1).splitlines())
-        variables = {f"KAFKA_{name.upper().replace('.', '_')}": value for name, value in settings.items()}
-        return {
-            "image": "apache/kafka:4.0.0",
-            "environment": {**variables, "CLUSTER_ID": cluster_id},
-            "volumes": [f"./{node}:/var/lib/kafka"],
-        }
-
-    return [
-        json.dumps({"services": {f"c{node}": service(node, own) for node, own in enumerate(cluster_ids, 1)}}, indent=1)
-    ]
-
-
-def chart(controllers: int) -> list[str]:
-    return [f"image:\n  repository: bitnami/kafka\n  tag: 3.8.0\ncontroller:\n  replicaCount: {controllers}\n"]
 
 
 @pytest.mark.parametrize(
@@ -169,6 +115,7 @@ def test_a_change_that_is_not_simulated_does_not_pass(command, added):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
+@pytest.mark.slow
 def test_the_files_of_a_migration_show_its_next_step(command, files, next_step, code, phrase):
     status, printed, _ = command("advise", "--migration", "--json", "--cluster-file", folder("nodes", files))
     assert (status, json.loads(printed)["next_step"], phrase in printed) == (code, next_step, True), printed
@@ -178,14 +125,6 @@ def test_another_volume_claim_does_not_pass(command):
     code, answer = rehearsed(command, [STATEFUL_SET], [STATEFUL_SET.replace("name: data", "name: fresh")])
     assert code == 2
     assert any("the change of a volume is not simulated" in doubt for doubt in answer["doubts"])
-
-
-def strimzi(pool: str = "", **kafka: str) -> list[str]:
-    spec = "".join(f"    {name}: {value}\n" for name, value in ({"version": "3.9.1"} | kafka).items())
-    head = "apiVersion: kafka.strimzi.io/v1beta2\nkind: {}\nmetadata: {{name: shop}}\nspec:\n"
-    nodes = f"  replicas: 1\n  roles: [broker, controller]\n  storage: {{type: persistent-claim}}\n{pool}"
-    config = "    config: {offsets.topic.replication.factor: 1}\n" if "config" not in kafka else ""
-    return [f"{head.format('KafkaNodePool')}{nodes}---\n{head.format('Kafka')}  kafka:\n{spec}{config}"]
 
 
 THREADS = "{offsets.topic.replication.factor: 1, num.io.threads: 16}"
@@ -250,7 +189,7 @@ PINNED = {"image": "quay.io/strimzi/kafka:0.45.0-kafka-3.9.1", "metadataVersion"
         (
             [strimzi()[0] + with_count("KafkaConnect", 3)],
             [strimzi()[0] + with_count("KafkaConnect", 0) + POOL],
-            ["kafkaconnect.more.spec.replicas"],
+            [],
         ),
         (strimzi(), [strimzi()[0] + POOL + "  jvmOptions: {-Xmx: 8m}\n"], ["kafkanodepool.more.spec.jvmOptions.-Xmx"]),
         (strimzi(), [strimzi()[0] + POOL], []),
@@ -286,11 +225,6 @@ def test_the_planned_release_must_start_with_the_files(release, is_refused):
     today = compose("a", "a")[0].replace('/var/lib/kafka",', '/var/lib/kafka,",')
     found = change_of([today], [today.replace("4.0.0", release)]).contradictions
     assert ["Kafka 4.2.0 does not start" in text for text in found] == [True] * is_refused
-
-
-def change_of(today: list[str], planned: list[str], **options):
-    given = SimulationOptions(cluster_file=(Path(folder("today", today)),), **options)
-    return read_change(1, given, describe_cluster(given), [Path(folder("planned", planned))], ())
 
 
 def test_a_harmless_setting_and_a_new_node_leave_no_doubt():
@@ -342,17 +276,18 @@ RAISED = "upgrade-feature metadata.version=4.1-IV1"
         (strimzi(), strimzi(version="4.1.1", metadataVersion="3.9-IV0"), ["restart 1 on 4.1.1"]),
         (strimzi(version="4.1.1", metadataVersion="3.9"), strimzi(version="4.1.1"), [RAISED]),
         (
-            strimzi(version="4.1.1"),
+            strimzi(version="4.1.1", metadataVersion="4.0"),
             strimzi(version="4.0.1"),
-            ["downgrade-feature metadata.version=4.0-IV3", "restart 1 on 4.0.1"],
+            ["restart 1 on 4.0.1"],
         ),
+        (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "4.1.1", 1)], ["stop 1", "start 1 on 4.1.1"]),
         (
             compose("a", "a"),
             [compose("a", "a")[0].replace("4.0.0", "4.1.1")],
             ["stop 1, 2", "start 1 on 4.1.1", "start 2 on 4.1.1"],
         ),
     ],
-    ids=["Strimzi raises the level", "pinned", "no longer pinned", "downgrade", "image"],
+    ids=["Strimzi raises the level", "pinned", "no longer pinned", "downgrade", "one of two images", "image"],
 )
 def test_an_upgrade_is_derived_from_the_files(today, planned, steps):
     change = change_of(today, planned)
@@ -365,9 +300,9 @@ def test_an_upgrade_is_derived_from_the_files(today, planned, steps):
         (strimzi(version="3.7.0"), strimzi(version="3.8.0"), "the release from 3.7.0 to 3.8.0"),
         (strimzi(version="3.8.0"), strimzi(version="4.0.0"), "4.0-IV3 (which cannot be undone)"),
         (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "3.9.1")], "the release from 4.0.0 to 3.9.1"),
-        (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "4.1.1", 1)], "services.c1.image"),
+        (compose("a", "a"), [compose("a", "a")[0].replace("4.0.0", "latest", 1)], "from 4.0.0 to unknown"),
     ],
-    ids=["older releases", "older level", "downgrade at an unknown level", "one of two images"],
+    ids=["older releases", "older level", "downgrade at an unknown level", "one image without a release"],
 )
 def test_an_upgrade_that_is_not_simulated_leaves_a_doubt(today, planned, phrase):
     assert any(phrase in doubt for doubt in change_of(today, planned).doubts)
