@@ -10,7 +10,9 @@ from fencepost.harness.cluster_files.described.own_settings import (
     with_own_releases,
     with_own_settings,
 )
-from fencepost.harness.run_options.configuration_files import Configuration, named
+from fencepost.harness.cluster_files.manifests.kubernetes import resources
+from fencepost.harness.formats.yaml_tree import text_at
+from fencepost.harness.run_options.configuration_files import Configuration, mode_of_nodes, named
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 from fencepost.harness.simulation.spec.procedures.account import InputAccount, falling_retention
@@ -19,9 +21,9 @@ from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.values import ANYTHING, BOOLEAN, OBJECT, TEXT, FieldReader, whole
-from fencepost.model.configuration.features import settings_at
+from fencepost.model.configuration.features import LOWEST_SIMULATED, metadata_level, settings_at
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
-from fencepost.model.configuration.releases import TABLE, nearest_release
+from fencepost.model.configuration.releases import TABLE, listed_release, nearest_release
 from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, VOTERS
 from fencepost.model.procedures.steps import Procedure
 
@@ -89,7 +91,8 @@ def written_cluster(schedule: GivenSchedule, description: Description) -> Writte
     if reader.take("dynamic_quorum", BOOLEAN, False):
         settings = {DYNAMIC_QUORUM: True, **settings}
     release = reader.take("release", TEXT.described_as('a text such as "3.9"'), None)
-    if (level := reader.take("metadata_version", ANYTHING, None)) is not None:
+    written_level = reader.take("metadata_version", ANYTHING, None)
+    if (level := _level_of_files(description) or written_level) is not None:
         level = read_metadata_level(level, f"{schedule.source}: metadata_version")
         settings = settings_at(level) | settings
     reader.finish()
@@ -108,6 +111,18 @@ def written_cluster(schedule: GivenSchedule, description: Description) -> Writte
         release = None
     kept = {name: text for name, text in texts.items() if name not in stated}
     return WrittenCluster(counts, is_combined, kept, release, level or 0, overridden)
+
+
+def _level_of_files(description: Description) -> int | None:
+    """Return the metadata.version of Strimzi's resource, if it has one that can be simulated."""
+    if listed_release(description.release) and mode_of_nodes(description.nodes) == "kraft":
+        for kafka in resources(description.resources, ("kafka",)):
+            text = text_at(kafka, "status", "kafkaMetadataVersion") or text_at(
+                kafka, "spec", "kafka", "metadataVersion"
+            )
+            if (level := metadata_level(text or "") or 0) >= LOWEST_SIMULATED:
+                return level
+    return None
 
 
 def with_procedure(

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from planned_files import SMALL, folder, kraft
+from planned_files import SMALL, folder, kraft, strimzi
 from written_procedures import assert_valid, findings, spec_of, step, written
 
 from fencepost.checkers.kafka.procedures.durability import setting_changes
@@ -70,8 +70,13 @@ def test_files_replace_only_what_they_state_of_the_procedures_cluster():
     settings = {"num.partitions": 2, "offsets.topic.replication.factor": 3}
     cluster = {"release": "4.2.0", "brokers": 4, "controllers": 3, "settings": settings}
     spec = spec_of(written(step("restart", 1), cluster=cluster), **files(SMALL[0]))
-    assert (spec.release, spec.shape.brokers, spec.shape.controllers) == ("4.2", 4, 1)
+    assert (spec.release.name, spec.shape.brokers, spec.shape.controllers) == ("4.2", 4, 1)
     assert [spec.properties[name] for name in settings] == ["2", "1"]
+
+
+def test_a_procedure_begins_at_the_level_that_strimzis_files_pin():
+    spec = spec_of(written(step("restart", "brokers")), **files(*strimzi(version="4.1.1", metadataVersion="3.9")))
+    assert spec.procedure.metadata_version == 21
 
 
 @pytest.mark.slow
