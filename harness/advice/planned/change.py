@@ -115,7 +115,17 @@ def planned_change(
     if moves and spec.mode == "migration" and not is_migrating(today) and not is_migrating(planned):
         left_behind = [_LEFT_BEHIND]
         moves = [] if any(node.role is Role.COMBINED for node in new.values()) else moves
-    change = PlannedChange(spec, roll, moves, differences, (), today.topics, is_strimzi, (), upgrade.open_return)
+    change = PlannedChange(
+        spec,
+        roll,
+        moves,
+        differences,
+        checks=(),
+        topics=today.topics,
+        spares_controller=is_strimzi,
+        notes=(),
+        open_return=upgrade.open_return,
+    )
     if moves:
         whole = _checked_spec(change, new)
         differences.add_unchanged(whole, (*today.all_settings, *planned.all_settings))

@@ -8,11 +8,27 @@ from fencepost.harness.advice.planned.nodes import DeployedNode, Nodes
 from fencepost.harness.advice.planned.roll import FOLDER_SETTINGS, folder_change
 from fencepost.harness.advice.planned.statements import Statement, differing_statements, statements_of
 from fencepost.harness.advice.planned.surroundings import OtherServices, add_skipped_files
-from fencepost.harness.cluster_files.described.description import IDENTITY, RACK, Description, Platform, values_of
+from fencepost.harness.cluster_files.described.description import (
+    IDENTITY,
+    RACK,
+    Description,
+    Platform,
+    roles_of,
+    values_of,
+)
 from fencepost.harness.cluster_files.described.identities import short_host
 from fencepost.harness.simulation.spec.procedures.account import InputAccount
 from fencepost.model.configuration.node import zookeeper_servers
-from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, CLUSTER_ID, MEMBERSHIP, MIGRATION, NODE_ID, ROLES
+from fencepost.model.procedures.settings import (
+    BOOTSTRAP_SERVERS,
+    CLUSTER_ID,
+    CONNECT,
+    MEMBERSHIP,
+    MIGRATION,
+    NODE_ID,
+    ROLES,
+    VOTERS,
+)
 
 #: What Kubernetes writes into a resource, and the levels of logging.
 _HARMLESS_PLACES = re.compile(
@@ -53,7 +69,7 @@ def differences_of(
             found.rehearsed.append(name)
         else:
             found.add_setting(name, reaches_run=is_simulated and name not in fixed)
-    found.untested += [*_of_deployment(today, planned), *_of_topics(today, planned)]
+    found.untested += [*_of_deployment(today, planned), *_of_pods(today, planned), *_of_topics(today, planned)]
     read = {*found.rehearsed, *found.harmless, *found.untested}
     # A reader replaces some settings before they reach a node, such as the listeners of pods.
     for name in sorted({name for name, _ in _read_settings(today) ^ _read_settings(planned)} - read):
@@ -193,6 +209,26 @@ def _of_deployment(today: Description, planned: Description) -> Iterator[str]:
     )
     if {short_host(server) for server in old - new} & {short_host(server) for server in new - old}:
         yield "a ZooKeeper server's address"
+
+
+def _of_pods(today: Description, planned: Description) -> Iterator[str]:
+    """Yield the changes that are lost where a reader makes up the roles and the addresses of pods."""
+    if today.platform is not Platform.KUBERNETES:
+        return
+    if _unlisted_controllers(planned) > _unlisted_controllers(today):
+        yield f"a controller that {VOTERS} does not list (Kafka does not start it)"
+    for name in (VOTERS, BOOTSTRAP_SERVERS, CONNECT, CLUSTER_ID, *_OF_QUORUM_LISTENER):
+        old, new = (
+            {entry for group in files.groups for entry in values_of(group.properties).get(name, "").split(",") if entry}
+            for files in (today, planned)
+        )
+        if old - new and new - old:
+            yield name
+
+
+def _unlisted_controllers(files: Description) -> int:
+    voters = sum("controller" in roles_of(own) for _, own in files.nodes)
+    return sum(site.count for site in files.sites if site.is_voter) - voters if voters else 0
 
 
 def _of_topics(today: Description, planned: Description) -> Iterator[str]:

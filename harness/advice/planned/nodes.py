@@ -97,7 +97,7 @@ def deployed_nodes(description: Description) -> Nodes:
                 if settings.get(key) != value
                 and (key == AUTHORIZER or key not in (*settings, *IDENTITY, MIGRATION, CLUSTER_ID))
             },
-            description.release_of(source),
+            release=description.release_of(source),
         )
     return zookeepers | nodes | _voters_without_file(nodes, description)
 

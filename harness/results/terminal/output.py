@@ -126,7 +126,9 @@ def _downtime_of_steps(result: "RunResult") -> list[str]:
     """Return the worst outage that each step of a procedure has caused."""
     steps, worst = [event.words for event in result.events if isinstance(event, StepBegan)], result.away.worst_by_cause
     lines = [outage_words(worst[step], result.header.times_divided_by) for step in steps if step in worst]
-    return lines + [f"none from {'the other steps' if lines else 'any step'}"] * (len(lines) < len(steps))
+    if len(lines) < len(steps):
+        lines.append("none from the other steps" if lines else "none from any step")
+    return lines
 
 
 def asked_guarantees(spec: "RunSpec") -> list[ClaimKind]:

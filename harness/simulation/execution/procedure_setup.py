@@ -29,7 +29,7 @@ def node_config(spec: RunSpec, shared: EffectiveConfig, settings: NodeSettings) 
         supported_levels(nearest_release(version_of(release) or (0, 0), {})),
         first_levels(spec, shared.kafka) | _level_of_migration(spec, settings),
         composer_of_node(spec, settings),
-        {} if settings.is_zookeeper else _checked_file(spec, settings, own.kafka.log_directories),
+        file={} if settings.is_zookeeper else _checked_file(spec, settings, own.kafka.log_directories),
     )
 
 

@@ -238,8 +238,8 @@ def advise(options: AdviseOptions) -> int:
         options.jobs,
         form,
         options.dask,
-        options.junit,
-        advise_input.example_of(options, asked),
+        junit=options.junit,
+        example=advise_input.example_of(options, asked),
     )
 
 

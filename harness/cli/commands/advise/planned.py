@@ -135,7 +135,9 @@ def print_rehearsal(rehearsal: Rehearsal, options: SimulationOptions, form: str)
 def _downtime_words(effects: Effects, step: int) -> str:
     if step in effects.downtime:
         return f"; downtime: {effects.downtime[step].words}"
-    return f"; no {'further ' * bool(effects.downtime)}downtime" if step in effects.controllers else ""
+    if step not in effects.controllers:
+        return ""
+    return "; no further downtime" if min(effects.downtime, default=step) < step else "; no downtime"
 
 
 def _downtime_data(effects: Effects, step: int) -> dict[str, Any]:

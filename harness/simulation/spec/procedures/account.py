@@ -100,7 +100,7 @@ class InputAccount:
 
     def add_unchanged(self, spec: RunSpec, given: Iterable[Property]) -> None:
         """Account for the settings of nodes and topics that stay as they are, and bear on the spec's steps."""
-        names = [item.name for item in given if _bears(item, spec)] + [AUTO_JOIN] * _may_join(spec)
+        names = [item.name for item in given if _bears(item, spec)] + ([AUTO_JOIN] if _may_join(spec) else [])
         self.bearing += [name for name in dict.fromkeys(names) if name not in self.untested]
 
     def doubts(self) -> Iterator[str]:

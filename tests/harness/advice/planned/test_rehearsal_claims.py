@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from cluster_forms import STATEFUL_SET
 from planned_files import (
     MIGRATING,
     SLOWER,
@@ -85,6 +86,16 @@ def test_variables_of_compose_count_where_they_are_used():
     beside("compose.yaml", text, text)
     change = change_of([], [])
     assert (change.doubts, change.differences.other_services, len(change.steps)) == ([], ["other"], 3)
+
+
+@pytest.mark.parametrize(
+    ("voters", "is_untested"),
+    [("2@bus-2:9093", True), ("2@bus-2:9093,3@bus-3:9093", False), ("2@typo:9093,3@bus-3:9093", True)],
+)
+def test_a_new_pod_does_not_hide_its_list_of_voters(voters, is_untested):
+    planned = STATEFUL_SET.replace("replicas: 3", "replicas: 4").replace("2@bus-2:9093", voters)
+    untested = change_of([STATEFUL_SET], [planned]).differences.untested
+    assert ["controller.quorum.voters" in name for name in untested] == [True] * is_untested
 
 
 def test_an_added_log_directory_is_untested():
