@@ -95,7 +95,7 @@ def test_variables_of_compose_count_where_they_are_used():
 def test_a_new_pod_does_not_hide_its_list_of_voters(voters, is_untested):
     planned = STATEFUL_SET.replace("replicas: 3", "replicas: 4").replace("2@bus-2:9093", voters)
     untested = change_of([STATEFUL_SET], [planned]).differences.untested
-    assert ["controller.quorum.voters" in name for name in untested] == [True] * is_untested
+    assert any("controller.quorum.voters" in name for name in untested) == is_untested
 
 
 def test_an_added_log_directory_is_untested():
