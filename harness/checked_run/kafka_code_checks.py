@@ -12,7 +12,7 @@ from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult, Subject
-from fencepost.harness.simulation.execution.crash import drive
+from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -33,18 +33,18 @@ class CodeExamination:
         self._execution, self._spec, self._activity = execution, execution.spec, execution.code_activity
         self._results, self._check = results, check
         self._gaps: list[Gap] = []
-        self._flaws: FlawsBySubject = {}
+        self._flaws: FlawsBySubject = dict.fromkeys(subjects_of(results))
         self._baseline: RunResult | None = None
 
-    def examine(self, has_crashed: bool, repeats: bool) -> None:
+    def examine(self, crash: Crash | None, repeats: bool) -> None:
         """Make the extra runs, and put what they show into the header. repeats: also repeat a patch that has passed."""
         header, findings = self._execution.header, self._activity.findings
         try:
             header.update(self._activity.in_header())
-            if not has_crashed:
+            if crash is None or (self._flaws and not crash.is_of_plugin):
                 findings = self._with_rules(findings, repeats)
         except BridgeError as error:
-            self._gaps += [] if has_crashed else [Gap(GapKind.PLUGIN_FAILED, str(error))]
+            self._gaps += [] if crash else [Gap(GapKind.PLUGIN_FAILED, str(error))]
         if new := next((one for one in findings.exceptions if one.is_new), None):
             why = f"the patch throws where its baseline does not: {new.message}"
             self._gaps.append(Gap(GapKind.COMMAND_FAILED, why))
@@ -54,9 +54,11 @@ class CodeExamination:
     def add_to(self, result: RunResult) -> None:
         """Put the known flaws and the baseline's figures into the run's result."""
         result.controller_flaws = self._flaws
+        if result.crash is not None:
+            return
         if self._baseline is not None:
             add_figures(result, self._baseline)
-        elif self._spec.has_patch and not (self._activity.differences or result.figures or result.crash):
+        elif self._spec.has_patch and not (self._activity.differences or result.figures):
             add_figures(result, result)
 
     def _with_rules(self, findings: CodeFindings, repeats: bool) -> CodeFindings:
@@ -88,7 +90,7 @@ class CodeExamination:
         """Repeat the run without the checkers, and return the acts of known flaws in it."""
         events = self._execution.recorder.events
         again = Execution(in_experiment(self._spec, Experiment(traces=traces)))
-        if (crash := drive(again, events[-1].time_us + 1)) is not None:
+        if (crash := drive(again, events[-1].time_us + 1)) is not None and crash.is_of_plugin:
             raise BridgeError(f"the run could not be repeated: {crash.words()}")
         if (event := first_missing_event(events, again.recorder.events)) is not None:
             why = (

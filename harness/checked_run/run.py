@@ -118,7 +118,7 @@ class SpecRun:
             baseline = examine_plugins(self.execution, has_failed, self._crash is not None, repeats, self._check_extra)
         if examines_plugins and self.execution.spec.kafka_code is not None:
             of_code = CodeExamination(self.execution, self._results, self._check_extra)
-            of_code.examine(self._crash is not None, repeats)
+            of_code.examine(self._crash, repeats)
         confirm_flaw(self.execution, self._results, self._verdict_on)
         if examines_doubts:
             examine_doubts(self.execution, self._results, self._verdict_on)

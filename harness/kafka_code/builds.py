@@ -2,6 +2,7 @@
 
 import hashlib
 import re
+import shlex
 import zipfile
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -46,13 +47,14 @@ def load_code(
             baseline = stored.baseline.name
             if not is_version(baseline):
                 raise InputError(
-                    f"the run's baseline is a path, which it does not load; add --kafka-baseline {baseline}"
+                    f"the run's baseline is a path, which it does not load; add "
+                    f"--kafka-baseline {shlex.quote(baseline)}"
                 )
         version, excluded = version or stored.release, excluded or stored.excluded
     if baseline is None and not is_version(code) and (baseline := version) is None:
         raise InputError(
             f"--kafka-code {code}: a build needs a baseline; add --kafka-version with the release that it is based on, "
-            "or --kafka-baseline with a build without your change"
+            "or --kafka-baseline with that release or a build without your change"
         )
     if baseline is None and excluded:
         raise InputError("--exclude-class: a release has no changed class; use it with --kafka-code PATH")
@@ -89,7 +91,7 @@ def _build(name: str, option: str, below: Build | str | None) -> Build:
     elif ":" in str(path.resolve()):
         raise InputError(f"{option} {name}: a Java class path cannot have a colon; move it")
     elif (path / "gradlew").exists() or any(path.glob("libs/kafka_*.jar")):
-        entries = entries_of(class_path_in(path))
+        entries = _with_module_jars(path.resolve(), entries_of(class_path_in(path)))
     elif not _classes_in([path]):
         raise InputError(
             f"{option} {name}: has no class of Kafka; give a distribution, a built source tree, a jar, "
@@ -106,6 +108,12 @@ def _build(name: str, option: str, below: Build | str | None) -> Build:
     own, stamp = tuple(map(str, entries)), _stamp(entries)
     classes = _classes_of(own, release, stamp)
     return Build(name, _hash((one, classes[one].checksum) for one in sorted(classes)), own, release, stamp)
+
+
+def _with_module_jars(tree: Path, jars: Sequence[Path]) -> list[Path]:
+    """Prefer each module's own jar, because `./gradlew :metadata:jar` leaves the server's copy of it outdated."""
+    own = {jar.name: jar for jar in sorted(tree.glob("*/build/libs/*.jar"))}
+    return list(dict.fromkeys(own.get(jar.name, jar) for jar in jars))
 
 
 def _hash(parts: Iterable[object]) -> str:

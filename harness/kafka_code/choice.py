@@ -82,7 +82,7 @@ class KafkaCode:
     def options(self) -> str:
         """The options that a stored run needs again, each with a leading space."""
         builds = {"--kafka-code": self.build}
-        if self.baseline is not None and not is_version(self.baseline.name):
+        if self.baseline is not None and (is_version(self.build.name) or not is_version(self.baseline.name)):
             builds["--kafka-baseline"] = self.baseline
         return "".join(f" {flag} {shlex.quote(build.name)}" for flag, build in builds.items())
 

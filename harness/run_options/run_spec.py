@@ -192,7 +192,7 @@ def build_spec(
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
         spec, differences = spec.with_release(release), [*differences, *remarks]
-        spec, remarks = with_chosen_code(spec, options)
+        spec, remarks = with_chosen_code(spec, typed)
         differences += remarks
         spec = with_release_timeouts(spec, version_of(configuration.release))
         is_named = options.kafka_version is not None or listed_release(configuration.release) is not None

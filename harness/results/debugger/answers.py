@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.results.analysis.causes.trace import Message
+from fencepost.harness.results.analysis.flaw_lines import java_lines
 from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.results.debugger.handlers import handlers_of
@@ -58,6 +59,7 @@ class Answers:
         if violation is not None:
             self._printer.line((f"  {violation.rule}  ", "bold red"), plain_message(violation.message), hang=4)
             add_explanation(screen := Screen(self._printer, verbose=True), violation)
+            screen.listed("decision", java_lines([violation]), hang=2)
             screen.show()
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline

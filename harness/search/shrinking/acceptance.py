@@ -53,7 +53,7 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
     if result.gaps:
-        return result.gaps[0] if has_code else None
+        return Gap(GapKind.NOT_CHECKED, result.gaps[0].message) if has_code else None
     if None not in traced and _has_no_other_cause(result, subjects - of_code.keys(), accepted):
         named = sorted({flaw for flaws in traced for flaw in flaws or ()})
         return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")

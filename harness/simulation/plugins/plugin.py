@@ -175,7 +175,8 @@ def waived_rules(plugins: Iterable[Plugin]) -> list[str]:
 def changed_words(plugins: Iterable[Plugin], code: KafkaCode | None = None) -> str:
     """Return what a headline adds for these plugins and Kafka's code: " (model changed by FastCommit)", or nothing."""
     names = ", ".join(change_names(plugins))
-    controller = f" (controller of {code.build.words})" if code else ""
+    excluded = f"; need not run: {', '.join(code.excluded)}" if code and code.excluded else ""
+    controller = f" (controller of {code.build.words}{excluded})" if code else ""
     return controller + (f" (model changed by {names})" if names else "")
 
 

@@ -23,7 +23,8 @@ def harm_words(campaign: Campaign) -> str:
     if broken.unexplained:
         words += f", {broken.unexplained} broke a mechanism without one"
     if campaign.config.accepted:
-        words += f"; {failed} not accepted" if failed else "; all accepted" * (not campaign.patch.has_unclear)
+        is_open = campaign.config.kafka_code and campaign.count("unknown") > campaign.series.set_aside.total()
+        words += f"; {failed} not accepted" if failed else "" if is_open else "; all accepted"
     return words
 
 

@@ -7,6 +7,7 @@ A *shrinker* repeats a failing run with fewer faults, operations and nodes, for 
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
@@ -66,7 +67,9 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
         f"  {shrunk.rule}",
         changed_words(shrunk.result.spec.plugins, shrunk.result.spec.kafka_code),
     )
-    failure_of(shrunk).add_to(screen)
+    (failure := failure_of(shrunk)).add_to(screen)
+    for label, lines in finding_rows(failure.violation.kafka_findings):
+        screen.listed(label, lines, hang=2)
     screen.show()
 
 

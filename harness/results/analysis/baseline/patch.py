@@ -33,11 +33,6 @@ class PatchTotals:
         for exception in findings.exceptions:
             self._exceptions.setdefault(tuple(exception.frames[:1]), (name, exception))
 
-    @property
-    def has_unclear(self) -> bool:
-        """Whether the cause of some failure is open."""
-        return bool(self._runs["unclear"])
-
     def _rules(self, group: str) -> dict[str, int]:
         """Return the runs by rule. A rule is not fixed if any run with the patch breaks it."""
         broken = {rule for other, runs in self._runs.items() if other != "fixed" for rule in runs}
