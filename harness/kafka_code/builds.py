@@ -82,7 +82,7 @@ def _release_in(build: Build) -> str:
 
 
 def _build(name: str, option: str, below: Build | str | None) -> Build:
-    """below: the whole build or the release that a jar or a folder of classes goes before."""
+    """Read a release or a path. A jar or a folder of classes goes before the build or the release `below`."""
     path, entries, release = Path(name), list[Path](), None
     if is_version(name):
         name = release = _exact(name)

@@ -51,8 +51,10 @@ def _effects(decision: Decision) -> dict[tuple[str, str], Any]:
     """Return (object, field) -> the value that a decision gives it. Lists of replicas count as sets."""
     if isinstance(decision, ControllerFault):
         return {(CONTROLLER, "throws"): True}
+    if not isinstance(decision, Result):
+        return {}
     effects = {}
-    for record in decision.records if isinstance(decision, Result) else ():
+    for record in decision.records:
         if hasattr(record, "partition"):
             name = partition_name(record.topic_id, record.partition)
         elif hasattr(record, "broker_id"):

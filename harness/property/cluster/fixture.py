@@ -428,7 +428,9 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
 
 def _has_tested_changes(spec: RunSpec) -> bool:
     """Return whether plugins change the model, and each change has made a difference earlier in this test."""
-    subjects = [change_words(change) for change in change_names(spec.plugins)] + [PATCH_WORDS] * spec.has_patch
+    subjects = [change_words(change) for change in change_names(spec.plugins)] + (
+        [PATCH_WORDS] if spec.has_patch else []
+    )
     return (
         context.examples is not None
         and bool(subjects)

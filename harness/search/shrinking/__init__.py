@@ -170,7 +170,7 @@ def shrink_failures(
                     progress,
                     jobs,
                     campaign.config.spec.plugins,
-                    campaign.config.kafka_code,
+                    kafka_code=campaign.config.kafka_code,
                 )
             elif outcome.spec is not None:
                 shrunk[rule] = shrink_spec(outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)

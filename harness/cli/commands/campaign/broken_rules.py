@@ -32,7 +32,9 @@ def cause_words(breach: Breach) -> str:
     """Return the flaws behind a broken rule as released, and whether `--accept` covers its runs."""
     if breach.violation.flaws is None:
         return "not traced"
-    return (joined(breach.flaw_ids) or "no known flaw") + (", accepted" if breach.outcome.is_accepted else "")
+    return (joined(breach.flaw_ids) if breach.flaw_ids else "no known flaw") + (
+        ", accepted" if breach.outcome.is_accepted else ""
+    )
 
 
 def _runs_words(breach: Breach) -> str:

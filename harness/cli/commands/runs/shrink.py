@@ -89,7 +89,7 @@ def shrink(options: ShrinkOptions) -> int:
             shrink_output.progress_callback(watch),
             options.jobs,
             options.plugins,
-            kafka_code,
+            kafka_code=kafka_code,
         )
     if options.as_json:
         output.print_json(shrunk.to_data())
