@@ -15,7 +15,6 @@ from fencepost.harness.cluster_files.described.own_settings import untested_inpu
 from fencepost.harness.simulation.spec.procedures.account import AUTHORIZER, FOR_KRAFT, InputAccount
 from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.procedures.settings import ALL_CONTROLLERS, CONNECT, MIGRATION, ROLES, VOTERS
 from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, Role, Step
@@ -64,7 +63,6 @@ def rehearse_migration(
         checks.append(FileCheck(ClaimKind.INPUT, 0, doubts=[UNKNOWN_ROLL]))
     elif not obstacles_of(checks):
         values, account = values_of(typed), InputAccount()
-        spec = replace(spec, profile=SHORTENED) if spec.profile == AS_CONFIGURED else spec
         procedure = with_own_settings(Procedure(_steps(spec)), description, spec, values)
         procedure = replace(procedure, other_release=other_release(description.release))
         spec = with_checked_lines(rehearsal_spec(spec, procedure), description, values)
