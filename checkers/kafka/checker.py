@@ -5,7 +5,7 @@ findings; the policy decides which of them are violations. It counts each compar
 settles its part of a claim. A loss by design is stored as a `LossByDesign`.
 """
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from enum import Enum
 from types import MappingProxyType, UnionType
 from typing import ClassVar
@@ -14,6 +14,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Cl
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import GUARANTEE, Assumption, Rule
@@ -22,6 +23,7 @@ from fencepost.checkers.policy.causes import (
     NO_CAUSE,
     NODE_MISSING,
     OF_UNAVAILABILITY,
+    SLOW,
     SUSPENDED,
     Cause,
     Reason,
@@ -75,6 +77,7 @@ class BaseChecker(EventRouter):
         "excused",
         "header",
         "notes",
+        "repairs",
         "state",
         "violations",
     )
@@ -105,6 +108,8 @@ class BaseChecker(EventRouter):
         self.violations: list[Violation] = []
         self.excused: list[LossByDesign] = []
         self.notes: list[str] = []
+        #: For each missed deadline, a function that says whether the repair has happened since.
+        self.repairs: dict[FindingId, Callable[[], bool]] = {}
         self.claims = Claims()
         self._current_claim = ClaimId(self.claim)
         self._checks: dict[Rule, Checks] = {}
@@ -164,6 +169,7 @@ class BaseChecker(EventRouter):
         decisive: Event | None = None,
         against: Event | None = None,
         details: Details = NO_DETAILS,
+        overdue: Overdue | None = None,
     ) -> Reason | None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or a loss by design.
 
@@ -176,10 +182,14 @@ class BaseChecker(EventRouter):
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.
+        overdue: what it has waited for, if more time could clear it.
         Returns the reason of a loss by design, or None for a violation.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)
+        shown = (node, key) if decisive else (event.node if node is None else node, event.key if key is None else key)
+        if overdue is not None and cause.reason is None:
+            cause = self._slowness(FindingId(rule.name, overdue.due_us, *shown)) or cause
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
         is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
@@ -206,21 +216,29 @@ class BaseChecker(EventRouter):
         message = _sentences(decision.before, message, cause.explanation, decision.after)
         if against is not None and against.index not in events:
             events = (*sorted((*events[:-1], against.index)), event.index)
-        if decisive is None:
-            node, key = event.node if node is None else node, event.key if key is None else key
-        else:
+        if decisive is not None:
             # The final state is evidence. Any other event that only marks the time is about something else.
             unrelated = () if isinstance(event, QuietEnd) else (event.index,)
             events = (*(index for index in events if index not in (*unrelated, decisive.index)), decisive.index)
-        place = event.time_us, node, key
+        place = event.time_us, *shown
         if decision.reason is None:
             flaw = cause.explanation if cause.is_flaw else ""
             self.violations.append(
-                Violation(rule.name, message, events, *place, tuple(records), flaw=flaw, details=details)
+                Violation(
+                    rule.name, message, events, *place, tuple(records), flaw=flaw, details=details, overdue=overdue
+                )
             )
         else:
             self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place))
         return decision.reason
+
+    def _slowness(self, finding: FindingId) -> Cause | None:
+        return next((Cause(SLOW, words) for *name, words in self.header.slow if tuple(name) == finding), None)
+
+    def overdue_at_end(self, *requests: int) -> Overdue | None:
+        """Return the wait of a finding about the end of the run. requests: as in `Overdue`."""
+        end = self.state.faults.end
+        return None if end is None else Overdue(Awaited.RECOVERY, end.time_us, requests=requests)
 
     def _count_in_claims(self, rule: Rule, key: str | None, reason: Reason | None) -> None:
         """Note a finding in each claim that it refutes. reason: why it is a loss by design; None for a violation."""
@@ -237,7 +255,7 @@ class BaseChecker(EventRouter):
                 claim.refuted_by[rule.name] += 1
         elif reason in OF_UNAVAILABILITY and not own.subject:
             self.claims[ClaimId(ClaimKind.RECOVERY)].by_design[reason.name] += 1
-        elif rule.kind is GUARANTEE:
+        elif rule.kind is GUARANTEE and reason is not SLOW:
             for claim in (own, *others):
                 claim.by_design[reason.name] += 1
 

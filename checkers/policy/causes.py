@@ -164,6 +164,12 @@ TIGHT_TIMING = Reason(
     "a timeout was too short",
     "A short timeout or simulated work lets even a healthy node miss the time limit.",
 )
+SLOW = Reason(
+    "slow",
+    "the cluster was only slow",
+    "An experiment has seen the recovery within ten times the limit, or an answer to the repeated request.",
+    is_by_design=True,
+)
 DELETED_TOPIC = Reason(
     "deleted-topic",
     "the topic was deleted",
@@ -229,6 +235,7 @@ REASONS = (
     RESUMED_EPOCH,
     POSTPONED,
     TIGHT_TIMING,
+    SLOW,
     NOT_YET_DUE,
     DELETED_TOPIC,
     NOT_OBSERVED,

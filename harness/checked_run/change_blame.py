@@ -7,6 +7,7 @@ further seeds, which keep the faults and the operations, and vary the timing.
 from dataclasses import replace
 
 from fencepost.checkers.core.verdict import VALID
+from fencepost.harness.checked_run.confirmation import TIMINGS
 from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.plugin_checks import quietly
 from fencepost.harness.checked_run.run import SpecRun
@@ -17,8 +18,6 @@ from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.kernel.change_activity import source_line
 from fencepost.model.kernel.changes import overrides_of
-
-_FURTHER_TIMINGS = 3
 
 
 def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:
@@ -36,7 +35,7 @@ def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:
         baseline = [_breaks(usual, rule)]
         if baseline[0]:
             return ChangeBlame({}, [], timings=1, failed_timings=1)
-        for number in range(1, _FURTHER_TIMINGS + 1):
+        for number in range(1, TIMINGS):
             baseline.append(_breaks(replace(usual, seed=spec.seed + number), rule))
         have_run = [method for method in lines if result.header.calls_of_changes.get(method)]
         breaks = {

@@ -91,7 +91,7 @@ def _shared_state_gaps(spec: RunSpec) -> list[Gap]:
 
 
 def _repetition_gaps(spec: RunSpec, events: Sequence[Event]) -> list[Gap]:
-    event = _difference_from(spec, events)
+    event = difference_from(spec, events)
     if event is None:
         return []
     files = " or ".join(plugin.file for plugin in spec.plugins)
@@ -111,11 +111,11 @@ def _changing_history(execution: Execution) -> list[str]:
         name
         for name in names
         if name not in answered
-        if len(names) == 1 or _difference_from(without_changes(spec, [name]), execution.recorder.events) is not None
+        if len(names) == 1 or difference_from(without_changes(spec, [name]), execution.recorder.events) is not None
     ]
 
 
-def _difference_from(spec: RunSpec, events: Sequence[Event]) -> Event | None:
+def difference_from(spec: RunSpec, events: Sequence[Event]) -> Event | None:
     """Simulate a spec, and return the first of these events that its history lacks."""
     other: list[Event] = []
     with suppress(Exception):  # it ends the history early

@@ -15,6 +15,14 @@ from fencepost.model.zk_controller.reassignment import PartitionReassignment
 from fencepost.model.zk_controller.registration import ADOPT, BrokerRegistrar
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
+from fencepost.model.zk_controller.restarted_leaders import RestartedLeaders
+
+
+class KeepsRestartedLeaders(RestartedLeaders):
+    """A new controller takes each registered leader for the process that was elected."""
+
+    def has_restarted(self, broker_id: int, partition: TopicPartition) -> bool:
+        return False
 
 
 class AdoptsWatchedEpoch(ZkController):
@@ -225,6 +233,18 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.4", seen=("3.9.1",)),
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
+    ),
+    KnownBug(
+        "ZK-UNSEEN-RESTART",
+        "zk",
+        "A leader loses records in a power loss, and resumes its epoch. It has registered again before a new "
+        "controller reads the brokers, so nobody notices. Its followers can keep other records at the same offsets.",
+        "KafkaController.initializeControllerContext and PartitionStateMachine.initializePartitionState of 3.9",
+        ("NoEpochResumedWithLoss",),
+        (KeepsRestartedLeaders,),
+        releases=Affected(first="2.2", read=("3.9",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="after a leader's power loss during a controller failover, records are lost and replicas can differ",
     ),
     KnownBug(
         "ZK-EMPTY-CONTROLLER",

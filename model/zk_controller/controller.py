@@ -27,6 +27,7 @@ from fencepost.model.protocol.zk_controller import (
     LeaderAndIsrRequest,
     StopReplicaRequest,
     StopReplicaResponse,
+    TopicPartition,
 )
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
@@ -38,6 +39,7 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutco
 from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
+from fencepost.model.zk_controller.restarted_leaders import RestartedLeaders
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
 #: The znodes that only an active controller watches.
@@ -62,6 +64,7 @@ class ZkController:
     ) -> None:
         self._node = node
         self._config = config
+        self._composer = composer
         self._client = client
         self._registrar = registrar
         self.failovers = 0
@@ -305,7 +308,11 @@ class ZkController:
         self.brokers.watch_brokers(self.parts.context.live_or_shutting_down())
         partitions = list(self.parts.context.partitions())
         reads = [zk.GetDataOp(znodes.state_path(*partition)) for partition in partitions]
-        self.parts.zk.ask(reads, self.topics.take_states, partitions)
+        self.parts.zk.ask(reads, self._on_states_read, partitions)
+
+    def _on_states_read(self, outcomes: list[ZkOutcome], partitions: list[TopicPartition]) -> None:
+        self.topics.take_states(outcomes, partitions)
+        self._composer(RestartedLeaders)(self.parts).depose(outcomes, partitions)
 
     def _open_channels(self) -> None:
         for broker_id in self.parts.context.live_or_shutting_down():

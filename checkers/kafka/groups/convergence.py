@@ -31,10 +31,12 @@ must not share a partition.
 
 from collections import defaultdict
 from dataclasses import dataclass
+from functools import partial
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.converged_group import Deviation, GroupComparison, GroupDeadlines
@@ -159,6 +161,8 @@ class Convergence(ConsumerChecker):
             for report in (consumer.state, consumer.rebalanced)
             if report
         ]
+        overdue = Overdue(Awaited.REPAIR, event.time_us, self._deadlines.reaction_us)
+        self.repairs[FindingId(CONVERGES.name, overdue.due_us, None, name)] = partial(self._has_converged, name, event)
         self.report(
             CONVERGES,
             message,
@@ -168,7 +172,14 @@ class Convergence(ConsumerChecker):
             cause=cause,
             decisive=self.state.last_change(name, event.index + 1),
             details=Details(keys=deviation.partitions, since_us=changed.time_us if has_settled else None),
+            overdue=self.overdue_at_end() if isinstance(event, ev.QuietEnd) else overdue,
         )
+
+    def _has_converged(self, name: str, missed: Event) -> bool:
+        group, consumers = self._tracker.groups[name], self.consumers_of(name)
+        now_us = max(missed.time_us, group.changed.time_us)
+        comparison = GroupComparison(group, consumers, self._topics, self._deadlines, now_us)
+        return bool(consumers) and comparison.deviation is None and not comparison.unchecked
 
     def _cause(self, name: str) -> Cause:
         """Return what may keep the group from converging by design."""

@@ -172,6 +172,8 @@ _UNAVAILABLE = (
     *("COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"),
     *("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
 )
+#: These say only that a later attempt may succeed.
+RETRIABLE = (*_SILENCE, *_MOVED, *_UNAVAILABLE, "NOT_CONTROLLER", "CONCURRENT_TRANSACTIONS", "UNSTABLE_OFFSET_COMMIT")
 _OF_MEMBERS = (
     *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH"),
     *("FENCED_MEMBER_EPOCH", "UNRELEASED_INSTANCE_ID", "INCONSISTENT_GROUP_PROTOCOL", "GROUP_MAX_SIZE_REACHED"),
@@ -225,3 +227,8 @@ WITHOUT_FAULT = (
     Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
     Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch),
 )
+
+
+def states_fact(error: str | None) -> bool:
+    """Return whether the error is one of `FACTS`."""
+    return any(error in fact.errors for fact in FACTS)

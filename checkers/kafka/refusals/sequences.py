@@ -1,6 +1,14 @@
 """Explains why a leader has refused a batch of an idempotent producer as out of order."""
 
-from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, OVERTAKEN_BATCH, Cause, Reason
+from fencepost.checkers.policy.causes import (
+    DELETED_TOPIC,
+    LOST_WITH_LOG,
+    NO_CAUSE,
+    NOT_OBSERVED,
+    OVERTAKEN_BATCH,
+    Cause,
+    Reason,
+)
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -72,7 +80,23 @@ class Sequences:
         writer = refused.process % self._clients, refused.key
         if self._has_leader_lacked(refused, self._last_writes.get(writer)):
             return LOST_WITH_LOG
+        if self._has_former_topic_lacked(self._last_writes.get(writer)):
+            return DELETED_TOPIC
         return NOT_OBSERVED if writer in self._in_doubt else None
+
+    def _has_former_topic_lacked(self, last: ev.Produce | None) -> bool:
+        """Whether a broker still leads a deleted topic of this name, without the last acknowledged write."""
+        if last is None:
+            return False
+        ledger = self.state.ledger
+        written = [partition for record in last.records for partition, _ in ledger.written(last.key, record)]
+        return any(
+            leader.running
+            for name, former in ledger.partitions.items()
+            if former.key == last.key and name not in self.state.metadata.partitions
+            if all(former is not partition for partition in written)
+            for leader in former.leaders.values()
+        )
 
     def _has_leader_lacked(self, refused: ev.Produce, last: ev.Produce | None) -> bool:
         """Whether a leader began without a record of the refused write, or of the client's last acknowledged one."""

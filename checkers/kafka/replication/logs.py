@@ -22,8 +22,8 @@ truncation can lower it, and the first fetch sets it to the leader's, which may 
 - A replica that lost records in a disk fault, until it has fetched them again or has left the ISR. A broker that
   registers again leaves the controller's committed ISR, unless it is the last member.
 - A replica whose deletion was requested, or that has no log. NamedStateExists checks whether it must have one.
-- The offsets that a ZooKeeper-mode leader lost before it resumed its epoch, in a restart that the controller missed. A
-  difference there is a loss by design, and all other offsets are compared.
+- The offsets that a ZooKeeper-mode leader lost before it resumed its epoch, in a restart that the controller missed.
+  NoEpochResumedWithLoss reports that once, except in a history of an earlier release. All other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
   with an empty one if the replica is assigned to it again.
 - Records whose loss is already recorded. A replica may keep them only until it follows the leader that lacks them.
@@ -38,7 +38,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Layer, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
 from fencepost.checkers.state.event_index import NOW
@@ -82,6 +82,15 @@ MATCHING = Rule(
     layer=Layer.REPLICATION,
     refutes=(ClaimKind.ACKNOWLEDGED_RECORDS,),
 )
+RESUMED = Rule(
+    "NoEpochResumedWithLoss",
+    "A leader that has lost records in a restart that no controller noticed does not resume its epoch.",
+    "KIP-101",
+    modes=WITH_ZOOKEEPER,
+    assumes=INTACT_RECORDS,
+    kind=MECHANISM,
+    layer=Layer.REPLICATION,
+)
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
     "Within a leader epoch, a partition's high watermark never decreases on the leader, or on a follower after its "
@@ -115,7 +124,7 @@ class Replication(BaseChecker):
 
     name = "replication"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
+    rules = (WEAK, STRONG, CANDIDATES, MATCHING, RESUMED, MONOTONIC)
     due = MappingProxyType({WEAK: ev.LeaderStart})
     is_local = True
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
@@ -144,6 +153,8 @@ class Replication(BaseChecker):
     def _leader_start(self, event: ev.LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
+        if self.header.is_witnessed and self.header.mode in RESUMED.modes:
+            self._check_resumption(partition, event)
         if partition.starts[-1].resumed:
             # The leader restarts from its checkpointed high watermark. Followers copy it within the same epoch.
             for replica in partition.replicas:
@@ -153,6 +164,16 @@ class Replication(BaseChecker):
         )
         self._check_leader(partition, leader, event)
         self._check_candidates(partition, event)
+
+    def _check_resumption(self, partition: PartitionLedger, event: ev.LeaderStart) -> None:
+        self.compared(RESUMED)
+        if partition.forks and (fork := partition.forks[-1]).start is partition.starts[-1] and fork.offsets:
+            message = (
+                f"At {seconds(event.time_us)} broker {event.node} resumed leader epoch {event.leader_epoch} of "
+                f"{event.key}, although it had lost the offsets {fork.offsets.start} to {fork.offsets.stop - 1}. "
+                "Followers cannot notice that, and may keep other records there"
+            )
+            self.report(RESUMED, message, event, [fault.event for fault in partition.replica(event.node).outstanding])
 
     @handles()
     def _isr_changed(self, event: ev.IsrChanged) -> None:

@@ -338,6 +338,7 @@ class Retention(BaseChecker):
                 log.node,
                 partition.key,
                 decisive=passed,
+                overdue=self.overdue_at_end(),
             )
 
 

@@ -24,6 +24,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
+from fencepost.checkers.core.overdue import Overdue
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
@@ -144,6 +145,7 @@ class AfterFaults(TransactionChecker):
         key: str,
         cause: Cause,
         details: Details = NO_DETAILS,
+        overdue: Overdue | None = None,
     ) -> None:
         """Report that transactions are stuck after the faults.
 
@@ -160,7 +162,9 @@ class AfterFaults(TransactionChecker):
             self.gap(f"{message}. The history does not show whether its coordinator needs the failed brokers {failed}")
         else:
             change = None if event.key == key else self.state.last_change(key, event.index)
-            self.report(rule, message, event, others, key=key, cause=cause, decisive=change, details=details)
+            self.report(
+                rule, message, event, others, key=key, cause=cause, decisive=change, details=details, overdue=overdue
+            )
 
 
 class TransactionProgress(AfterFaults):
@@ -253,6 +257,7 @@ class TransactionProgress(AfterFaults):
             key,
             self.why_stuck([key], partitions, first),
             details=Details(times_us=(first.time_us,)),
+            overdue=self.overdue_at_end(*(failure.invocation.index for failure in failures[-_ATTEMPTS:])),
         )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:

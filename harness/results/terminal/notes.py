@@ -17,6 +17,7 @@ from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
+from fencepost.checkers.policy.causes import SLOW
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.histories.text.plurals import count
 
@@ -57,6 +58,12 @@ def losses_by_design(reasons: Iterable[str]) -> list[str]:
     reasons: one item for each loss.
     """
     return [
-        Note.of(NoteKind.EXPECTED_LOSS, reason, f"{count(number, 'loss')} by design: {reason}")
+        Note.of(
+            NoteKind.EXPECTED_LOSS,
+            reason,
+            f"{count(number, 'missed limit')}: {SLOW.words}"
+            if reason == SLOW.name
+            else f"{count(number, 'loss')} by design: {reason}",
+        )
         for reason, number in Counter(reasons).items()
     ]

@@ -14,7 +14,7 @@ from fencepost.checkers.core.plugin_claims import WAIVED, patch_lines, plugin_li
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
-from fencepost.checkers.policy.causes import MAJORITY_LOST
+from fencepost.checkers.policy.causes import MAJORITY_LOST, SLOW
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.coverage import checked_words
@@ -363,6 +363,7 @@ def add_guarantees(
         guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0, is_brief=brief)
         screen.listed("plugin", plugin_lines(claims))
         screen.listed("patch", patch_lines(claims))
+    screen.listed("slow", totals.slow_lines(claims))
 
 
 def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> None:
@@ -381,7 +382,7 @@ def _add_evidence(screen: Screen, report: RunReport) -> None:
 def add_tolerated(screen: Screen, verdict: Verdict, losses: Iterable[ReportedLoss]) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
-        reasons = Counter(loss.reason for loss in losses if loss.reason != WAIVED)  # the headline has those
+        reasons = Counter(loss.reason for loss in losses if loss.reason not in (WAIVED, SLOW.name))  # shown above
         add_caveats(screen, verdict, "by design", by_reason_words(reasons, "loss"))
         return
     by_reason: dict[str, list[str]] = {}

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.plugin_claims import WAIVED
-from fencepost.checkers.policy.causes import LOST_WITH_LOG, reason_words
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, SLOW, reason_words
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.fault_families import FAMILIES, family_of
 from fencepost.histories.text.plurals import count
@@ -52,6 +52,12 @@ def by_design_lines(claims: Sequence[Claim]) -> list[str]:
             if reason not in (*lost, WAIVED) and not (lost and reason == LOST_WITH_LOG.name):
                 broken.setdefault(reason, []).append(claim.title)
     return [*loss_lines(claims), *(f"{joined(titles)}: {reason_words(reason)}" for reason, titles in broken.items())]
+
+
+def slow_lines(claims: Sequence[Claim]) -> list[str]:
+    """Return one line about the rules whose limits were missed by a cluster that was only slow, or no line."""
+    rules = {rule: None for claim in claims for rule, checks in claim.rules.items() if checks.tolerated[SLOW.name]}
+    return [f"{joined(list(rules))} held only with more time or attempts"] if rules else []
 
 
 def loss_words(claims: Sequence[Claim]) -> str:

@@ -4,6 +4,7 @@ Each scenario returns a history with a tolerated loss, and with the bug that its
 """
 
 from collections.abc import Callable
+from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -507,6 +508,18 @@ def converged(history: Cluster, stuck: list[str], denied_s: int = 0, **heal: Any
 @scenario(causes.BUSY_APPLICATION, "GroupEventuallyConverges")
 def denied_group(bug):
     return converged(Cluster(), ["billing", "audit"] if bug == BESIDE else ["billing"], 2 if bug == AFTER else 6)
+
+
+@scenario(causes.SLOW, "EventuallyUnfenced")
+def slow_broker(bug):
+    """An experiment has cleared broker 3. Beside: broker 2 is down instead. After: the run ends later."""
+    history = Cluster()
+    history.add(FAULT, "heal", value={"quiet_us": 0})
+    (late,) = (one for result in ends(deepcopy(history), 3) for one in result.violations)
+    history.header["slow"] = [[*late.overdue_id, "It had recovered"]]
+    if bug == AFTER:
+        history.wait(1)
+    return ends(history, 2 if bug == BESIDE else 3)
 
 
 @scenario(causes.NODE_MISSING, "GroupEventuallyConverges")

@@ -56,6 +56,15 @@ def write(history: PartitionHistory, lacking: int | None = None) -> None:
     history.leads(lacking or 2, 1, (lacking or 2,))
 
 
+def write_to_next_topic(history: PartitionHistory, is_former_led: bool) -> None:
+    """The topic is created again and gets a record. Broker 1 may have missed that."""
+    history.leads(1, 0, (1, 2, 3))
+    if not is_former_led:
+        history.about("replica-stopped", 1, {"deleted": True}, leader_epoch=0)
+    history.recreates()
+    history.asks("produce", KEY, WRITE, OK, WRITE)
+
+
 @pytest.mark.parametrize(
     ("error", "key", "before", "is_false"),
     [
@@ -77,6 +86,8 @@ def write(history: PartitionHistory, lacking: int | None = None) -> None:
         (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, INFO, WRITE, process=2), False),
         (GAP, KEY, lambda history: write(history, lacking=3), False),
         (GAP, KEY, write, True),
+        (GAP, KEY, lambda history: write_to_next_topic(history, is_former_led=True), False),
+        (GAP, KEY, lambda history: write_to_next_topic(history, is_former_led=False), True),
         (GAP, KEY, lambda history: (write(history, lacking=3), history.asks("produce", KEY, NEXT, OK, NEXT)), True),
     ],
 )
