@@ -190,6 +190,22 @@ def test_a_znode_of_an_earlier_session_makes_a_broker_active_without_an_election
     assert not world.observed("controller-claimed")
 
 
+@pytest.mark.parametrize("on", [False, True])
+@pytest.mark.parametrize(("replicas", "successor"), [((2, 3), 3), ((2,), 2)])
+def test_a_leader_that_restarts_during_a_failover_keeps_its_epoch(on, replicas, successor):
+    world = world_with("ZK-UNSEEN-RESTART", on)
+    world.create_topic(replicas)
+    controller_session, leader_session = (world[node].session.session_id for node in (1, 2))
+    world[1].kill()
+    world[2].kill()
+    world.tree.close(leader_session)
+    world[2].start()
+    world.settle(200_000)
+    world.tree.close(controller_session)
+    world.settle()
+    assert (world.state().leader, world.state().leader_epoch > 0) == ((2, False) if on else (successor, True))
+
+
 def test_every_bug_of_the_file_has_a_test_here():
     assert sorted(PATCHES) == [
         "KAFKA-1096",
@@ -203,4 +219,5 @@ def test_every_bug_of_the_file_has_a_test_here():
         "ZK-LOST-ALTER-PARTITION",
         "ZK-LOST-NEW-PARTITION",
         "ZK-REASSIGNMENT-CHANGED",
+        "ZK-UNSEEN-RESTART",
     ]

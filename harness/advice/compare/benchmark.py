@@ -12,7 +12,7 @@ from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.bugs.catalogue import composer_with
-from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
+from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
@@ -168,7 +168,9 @@ def _make_cluster(
     kafka, client, world = assumptions.kafka_config(release), ClientConfig(), assumptions.world()
     brokers = tuple(range(1, 1 + assumptions.BROKERS))
     topics = striped_topics(partitions, assumptions.PARTITIONS_PER_TOPIC, brokers, assumptions.REPLICATION_FACTOR)
-    composer = composer_with((), mode, release=None if release is None else release.name)
+    composer = composer_with(
+        (), mode, KEEPING_STATES if mode == "zk" else (), release=None if release is None else release.name
+    )
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(

@@ -18,7 +18,7 @@ from fencepost.harness.simulation.execution.stepping import Stepper
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import composer_with
-from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
+from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
@@ -85,7 +85,7 @@ class Migration(Stepper):
             ev.ReplicaStopped: self._on_no_leader,
             ev.NodeStopped: self._on_stopped,
         }
-        composer = composer_with((), "migration")
+        composer = composer_with((), "migration", KEEPING_STATES)
         cluster = MigrationCluster(
             ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), composer, recorder),
             setup.zookeeper,

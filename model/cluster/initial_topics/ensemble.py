@@ -17,6 +17,8 @@ from fencepost.model.zookeeper.preload import synthesise, write_to_disk
 #: The id of the previous controller; no broker has this id.
 _FORMER_CONTROLLER = 0
 _FORMER_EPOCH = 1
+#: With these flaws the first controller keeps the stored states, as in Kafka. The repaired one writes each again.
+KEEPING_STATES = ("ZK-UNSEEN-RESTART",)
 
 
 def write_zookeeper_topics(cluster: ZkCluster, topics: tuple[InitialTopic, ...]) -> None:

@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.policy.causes import NODE_MISSING
-from fencepost.model.broker.partition_log import PartitionLog
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.broker.tiered.copier import SegmentCopier
 from fencepost.model.broker.tiered.expiry import RemoteExpiry
 from fencepost.model.broker.tiered.reads import RemoteReads
@@ -51,7 +51,7 @@ def test_the_same_run_without_a_mistake_breaks_none():
 
 @pytest.mark.parametrize("configs", [{}, {"local.retention.ms": "-2", "local.retention.bytes": "128"}])
 def test_local_logs_must_shrink(monkeypatch, configs):
-    monkeypatch.setattr(PartitionLog, "delete_local_before", nothing)
+    monkeypatch.setattr(ReplicaLog, "delete_local_before", nothing)
     assert violated(checked(tiered_run(writes(1000, 1100, 1200), (), configs), *CHECKERS)) == {"TieringCatchesUp"}
 
 

@@ -7,7 +7,8 @@ from live_cluster import SECOND, Hand
 
 from fencepost.harness.simulation.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
-from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
+from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
@@ -25,8 +26,9 @@ TOPICS = striped_topics(14, 4, (1, 2, 3), 2)
 def started(mode, recorder):
     config = effective_config("campaign", {}, 3)
     if mode == "zk":
+        composer = composer_with((), mode, KEEPING_STATES)
         cluster = ZkCluster(
-            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, latencies("campaign"), Composer(), recorder),
+            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, latencies("campaign"), composer, recorder),
             config.zookeeper,
             config.consumer,
         )
