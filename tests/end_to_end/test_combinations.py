@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from command_line import in_process
-from plugged_pytest import failures
+from plugged_pytest import run_pytest
 
 CHANGE = """
 from fencepost.plugin import Partition
@@ -34,6 +34,23 @@ OPERATIONS = [
         WRITE,
     )
 ]
+#: Kafka's controller keeps a part of a reassignment that the next one overtakes.
+MOVES = [
+    {"at_us": 1_500_000 + 300_000 * turn, **operation}
+    for turn in range(4)
+    for operation in (
+        *({"client": 0, "f": "reassign", "key": "orders-0", "replicas": ids} for ids in ([1, 2], [1, 3], [1, 2, 3])),
+        WRITE,
+    )
+]
+SAME_DECISIONS = """
+from fencepost.plugin import LeaderElection
+
+class ElectsNobody(LeaderElection):
+    def choose_leader(self, election):
+        return None
+"""
+KAFKA_CODE = {"kafka_code": "4.3.0", "mode": "kraft"}
 RULE = """
 from fencepost import user_rule
 
@@ -59,21 +76,26 @@ PLANTS = {
     "as released": Plant(LOST_SETTING, {"as_released": True}),
     "plugin": Plant("LeaderCandidateCompleteness", {"plugin": "change.py"}),
     "workload file": Plant("nothing_is_planted", {"workload": "planted.json", "plugin": "rule.py"}),
+    "Kafka's code": Plant("(AcknowledgedMetadataWrite|MetadataWritesLinearizable|Reassignment[A-Za-z]+)", KAFKA_CODE),
+    "Kafka's code on ZooKeeper": Plant("", KAFKA_CODE | {"mode": "zk"}),
+    "Kafka's code and a plugin": Plant("LeaderCandidateCompleteness", KAFKA_CODE | {"plugin": "change.py"}),
+    "Kafka's code and its rival": Plant("", KAFKA_CODE | {"plugin": "rival.py"}),
     "nothing": Plant(None),
+    "nothing in KRaft mode": Plant(None, {"mode": "kraft"}),
 }
 COMMANDS = {
     "seed": ["--seed=2", "--duration=8s"],
     "scenario": ["--schedule=zombie-controller"],
     "procedure": ["--schedule=steps.json"],
 }
-STEPS = f"""
+STEPS = """
 import pytest
 from hypothesis import Phase, settings
 from hypothesis.stateful import initialize
 from fencepost.testing import ClusterMachine
 
 def take_steps(live):
-    for operation in {OPERATIONS!r}:
+    for operation in OPERATIONS:
         live.operate(**operation)
     live.wait("1s")
 """
@@ -94,9 +116,16 @@ TestMachine.settings = settings(max_examples=1, stateful_step_count=2, deadline=
 """,
 }
 REFUSED = {(start, "workload file"): "planted.json" for start in TESTS}
+REFUSED |= {(start, "Kafka's code on ZooKeeper"): "use --mode kraft" for start in (*COMMANDS, *TESTS)}
+REFUSED |= {(start, "Kafka's code and its rival"): "Kafka's classes make" for start in (*COMMANDS, *TESTS)}
 SAMPLE = [("procedure", "as released"), ("seed", "plugin")]
 CELLS = [
-    pytest.param(start, plant, marks=[pytest.mark.soak] * ((start, plant) not in SAMPLE))
+    pytest.param(
+        start,
+        plant,
+        marks=[pytest.mark.soak] * ((start, plant) not in SAMPLE)
+        + [pytest.mark.needs("java", "maven")] * ("kafka_code" in PLANTS[plant].options),
+    )
     for start in (*COMMANDS, *TESTS)
     for plant in PLANTS
 ]
@@ -105,9 +134,7 @@ CELLS = [
 @pytest.fixture
 def fencepost(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    steps = [{"do": "wait", "for": "2s"}, {"do": "restart", "node": 1}]
-    Path("steps.json").write_text(json.dumps({"mode": "zk", "steps": steps}))
-    Path("operations.json").write_text(json.dumps(OPERATIONS))
+    Path("rival.py").write_text(SAME_DECISIONS)
     Path("planted.json").write_text(json.dumps([*OPERATIONS, WRITE | {"at": "2s", "topic": "planted"}]))
     Path("change.py").write_text(CHANGE)
     Path("rule.py").write_text(RULE)
@@ -120,12 +147,17 @@ def flags(options):
 
 def failure_of(start, options, fencepost):
     """Start the run. Return what it printed, or nothing if it passed."""
+    options = {"mode": "zk"} | options
+    operations = OPERATIONS if options["mode"] == "zk" else MOVES
+    steps = [{"do": "wait", "for": "2s"}, {"do": "restart", "node": 1}]
+    Path("steps.json").write_text(json.dumps({"mode": options["mode"], "steps": steps}))
+    Path("operations.json").write_text(json.dumps(operations))
     if start in TESTS:
-        marker = f"pytestmark = pytest.mark.fencepost(mode='zk', **{options!r})"
-        return "".join(failures(Path.cwd(), STEPS + marker + TESTS[start]).values())
-    code, out, error = fencepost(
-        "run", "--mode=zk", *COMMANDS[start], *flags({"workload": "operations.json"} | options)
-    )
+        marker = f"OPERATIONS = {operations!r}\npytestmark = pytest.mark.fencepost(**{options!r})"
+        done = run_pytest(Path.cwd(), STEPS + marker + TESTS[start], "--tb=short")
+        return done.stdout if done.returncode else ""
+    command = ["--schedule=kip-101"] if (start, options["mode"]) == ("scenario", "kraft") else COMMANDS[start]
+    code, out, error = fencepost("run", *command, *flags({"workload": "operations.json"} | options))
     return out + error if code else ""
 
 

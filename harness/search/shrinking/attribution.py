@@ -122,7 +122,7 @@ def _of_controller(result: RunResult) -> dict[str, tuple[str, ...]]:
     by_rule: dict[str, list[tuple[str, ...]]] = {}
     for (rule, _), flaws in result.controller_flaws.items():
         by_rule.setdefault(rule, []).append(flaws or ())
-    return {rule: tuple(dict.fromkeys(chain(*causes))) for rule, causes in by_rule.items() if all(causes)}
+    return {rule: tuple(sorted({*chain(*causes)})) for rule, causes in by_rule.items() if all(causes)}
 
 
 def _flaws_behind(reruns: "_Reruns", rule: str) -> tuple[str, ...]:

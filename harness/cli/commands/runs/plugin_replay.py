@@ -53,6 +53,8 @@ def replay_edited(
     require_code(spec.user_rules, str(run_directory))
     with ProgressDisplay() as watch:
         result = run(spec, watch=watch)
+        if code is not None:  # the explanation repeats the run, and must not stop at breakpoints again
+            result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
     stored_rules = {violation.rule for violation in compared.report.violations}
