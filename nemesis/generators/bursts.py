@@ -35,8 +35,6 @@ from fencepost.nemesis.sequences.kraft import HERE, Target, hit_by
 
 #: A handover takes a few messages and fsyncs, whatever the timeouts are.
 _SHORTEST_BEAT_US = 60 * MILLISECOND_US
-#: The time that a small change of the metadata takes, and the topic whose changes only fill the log.
-_CHANGE_US, _FILLING_TOPIC = 12 * MILLISECOND_US, "passing-c"
 #: No fault of churn lasts longer than this many beats.
 _LONGEST_BEATS = 4
 
@@ -110,29 +108,6 @@ def _succession_by_operator(context: Context) -> list[Fault]:
     return [cut, *(fault for beat in beats for fault in _move(beat))]
 
 
-def first_election(context: Context) -> list[Fault]:
-    """Cut each of a quorum's first leaders off at the same step of its takeover, until it has been replaced."""
-    rng, point, cuts = context.rng, context.rng.choice(context.group.takeover), list[Fault]()
-    for _ in range(rng.between(2, 5)):
-        later = context.after(*cuts)
-        duration_us = rng.between(2 * context.timeout_us, 3 * context.timeout_us)
-        cuts.append(cut_from_peers(later, at(later, point, on=context.group.member), HERE, duration_us))
-    return cuts
-
-
-def bare_majority(context: Context) -> list[Fault]:
-    """Change the voters while one is cut off, so that the majority has little to spare. A node may crash meanwhile."""
-    rng, group = context.rng, context.group
-    duration_us = rng.between(4 * context.timeout_us, 6 * context.timeout_us)
-    away = cut_from_peers(context, None, group.follower, duration_us)
-    [later] = _beats(context, context.timeout_us // 4, 1)
-    change = fault_of(later, rng.choice(("add-controller", "remove-controller")), None, group.member, duration_us)
-    later = later.after(change)
-    learns = at(later, "raft.voters-changed", rng.between(1, 3))
-    crash = fault_of(later, kind_with(later, (CRASH,)), learns, HERE, brief_us(later))
-    return [away, change, crash] if rng.chance(1, 2) else [away, change]
-
-
 def attrition(context: Context) -> list[Fault]:
     """Take away the followers one by one, and then the leader. The followers return in between, but cannot catch up."""
     rng, group = context.rng, context.group
@@ -145,22 +120,6 @@ def attrition(context: Context) -> list[Fault]:
     behind = rng.weighted(((group.leader, 2), (hit_by(first.next_name), 1), (hit_by(second.next_name), 1)))
     cut = cut_from_peers(second.after(*faults), None, behind, 2 * beat_us + context.timeout_us)
     return [*faults, cut, stop_of(last, group.leader, rng.between(beat_us, context.timeout_us * 3 // 2))]
-
-
-def absence(context: Context) -> list[Fault]:
-    """Keep a follower away while it misses one change, and then so many others that it may need a snapshot."""
-    rng, work = context.rng, _work(context)
-    leaves, misses = _beats(context, _SHORTEST_BEAT_US * 2, 2)
-    # A topic's life takes about four times as many transactions of ZooKeeper as records of the quorum.
-    lives = rng.between(32, 60) // (4 if context.timing.side == "zk" else 1)
-    beats = _beats(misses, _CHANGE_US, 2 * lives)
-    name = rng.choice(("isolate", "pause", kind_with(context, (CRASH,))))
-    away = fault_of(
-        leaves, name, None, context.group.follower, beats[-1].at_us - leaves.at_us + context.timeout_us // 2
-    )
-    kinds = cycle(("create-topic", "delete-topic"))
-    filling = [Fault(next(kinds), 0, beat.at_us, topic=_FILLING_TOPIC) for beat in beats]
-    return [*next(work)(context), away, *next(work)(misses), *filling]
 
 
 def _beats(context: Context, beat_us: int, number: int) -> list[Context]:

@@ -73,7 +73,6 @@ class Group:
     requests: the kinds of fault with which an operator gives it work, such as `create-topic`.
     inner: for a coordinator, the points in the middle of an operation, such as a transaction or a rebalance.
     loading: for a coordinator, the points at which a new one reads its log.
-    restarting: the types of message with which a follower leaves and is taken back.
     commands: the types of the leader's requests that a successor sends again.
     """
 
@@ -92,7 +91,6 @@ class Group:
     requests: tuple[str, ...] = _CHANGES
     inner: tuple[str, ...] = ()
     loading: tuple[str, ...] = ()
-    restarting: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
 
     @property
@@ -190,7 +188,6 @@ def controller(timing: FaultTiming, partition: str) -> Group:
             "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
             _weighted(*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
-            restarting=("BrokerRegistrationRequest", "AlterPartitionRequest"),
         )
     return Group(
         partition,
@@ -206,12 +203,6 @@ def controller(timing: FaultTiming, partition: str) -> Group:
         (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
         (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
         (*_CHANGES, "delete-controller"),
-        restarting=(
-            "ControlledShutdownRequest",
-            "ControlledShutdownRequest",
-            "LeaderAndIsrRequest",
-            "AlterPartitionRequest",
-        ),
         commands=_CONTROL_REQUESTS,
     )
 
@@ -232,7 +223,6 @@ def replicas(timing: FaultTiming, partition: str) -> Group:
         _steps(timing, "broker.", "broker-state"),
         (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
         ("elect-leader", "reassign-partition", "alter-config"),
-        restarting=("AlterPartitionRequest",),
     )
 
 

@@ -39,6 +39,13 @@ def _deposed_in_zookeeper(opening: Opening) -> None:
         opening.inject(Fault("reassign-partition", partition=_PARTITION, replicas=opening.brokers[:3]))
         opening.inject(Fault("delete-controller"), after(held))
         opening.wait(3)
+    # A slow controller still has a broker's return in its queue.
+    away = opening.inject(Fault("shutdown", 2 * beat_us, target=node(opening.brokers[0])))
+    back = Trigger("broker.registered", by=away, after=away)
+    opening.wait(1, beat_us // 2)
+    opening.inject(Fault("slow-controller", 3 * beat_us, target=ACTIVE, delay_us=beat_us // 4))
+    opening.inject(Fault("delete-controller"), back)
+    opening.wait(6)
     # A long garbage collection: the controller wakes up with an expired session.
     pause_us = session_us + 5 * beat_us
     held = opening.hold("UpdateMetadataRequest", pause_us + beat_us, ACTIVE)
@@ -55,10 +62,21 @@ def _replace_controller(opening: Opening, held: str) -> None:
 
 def _deposed_in_quorum(opening: Opening) -> None:
     election_us = 3 * opening.timing.fetch_timeout_us
-    # The leader sleeps through an election. Its successor is deposed too, before one voter has heard of it.
+    # The leader sleeps while its successor takes brokers back. The proposal for that comes on an old connection.
     opening.inject(_CREATE)
+    _assign(opening, *opening.brokers[:2])
+    _assign(opening, *opening.brokers[:3])
+    pause_us = opening.timing.session_timeout_us + 2 * election_us
+    opening.inject(Fault("pause", pause_us, target=ACTIVE))
+    # On waking, the sleeper may fence one broker too. With two, the successor's epochs are still ahead.
+    for follower in opening.brokers[1:3]:
+        opening.wait(2)
+        opening.inject(Fault("kill", opening.beat_us, target=node(follower)))
+    opening.wait(1, pause_us - 4 * opening.beat_us)
     opening.hold("RaftFetchResponse", election_us, ACTIVE)
+    opening.inject(_DELETE)
     opening.wait()
+    # Further leaders are deposed before one voter has heard of them.
     for message in ("BeginQuorumEpochRequest", "VoteRequest"):
         opening.hold(message, 2 * election_us)
         opening.inject(Fault("pause", election_us, target=ACTIVE))

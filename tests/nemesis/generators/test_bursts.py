@@ -9,7 +9,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.generators import groups
-from fencepost.nemesis.generators.bursts import absence, attrition, backlog, churn, succession
+from fencepost.nemesis.generators.bursts import attrition, backlog, churn, succession
 from fencepost.nemesis.generators.generator import Context
 from fencepost.nemesis.generators.swarm import by_effect, server_groups
 from fencepost.nemesis.schedule.reading import kinds_of, schedule_from_data, without_dangling
@@ -26,7 +26,7 @@ def faults_of(burst, mode, group, seed):
 
 
 @pytest.mark.parametrize("mode", TIMINGS)
-@pytest.mark.parametrize("burst", [churn, backlog, succession, attrition, absence])
+@pytest.mark.parametrize("burst", [churn, backlog, succession, attrition])
 def test_a_burst_is_a_schedule_that_begins_after_the_copy_is_made(burst, mode):
     topology = Topology(mode, (101, 102, 103), (1, 2, 3), (201, 202, 203), (1001,))
     for seed, (group, _) in enumerate(server_groups(TIMINGS[mode]) * 5):
@@ -65,9 +65,3 @@ def test_a_succession_makes_logs_diverge_in_several_epochs():
 def test_attrition_leaves_a_leader_alone_in_its_isr():
     events = [one for seed in range(3) for one in events_under(attrition, groups.replicas, seed)]
     assert any(one.f == "isr-changed" and one.key == "orders-0" and len(one.isr) == 1 for one in events)
-
-
-@pytest.mark.soak
-def test_after_an_absence_a_follower_needs_a_snapshot():
-    events = [one for seed in range(3) for one in events_under(absence, groups.quorum, seed)]
-    assert any(one.f == "raft-snapshot-loaded" for one in events)

@@ -62,6 +62,7 @@ def test_a_theme_alone_reaches_its_fencing_checks(mode, theme):
     [
         ("ZOMBIE-CTRL", "zk", Theme.CONTROLLER),
         ("KAFKA-6082", "zk", Theme.CONTROLLER),
+        ("KAFKA-1096", "zk", Theme.CONTROLLER),
         ("KIP-380-A", "zk", Theme.BROKER),
         ("OFFSET-COMMIT-FENCING-MEMBER", "kraft", Theme.CONSUMER),
         ("KAFKA-1211", "kraft", Theme.LEADER),
