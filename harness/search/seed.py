@@ -111,7 +111,8 @@ def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution,
         result = run.result()
         outcome.refusals.update(run.execution.refusals)
         outcome.branches.handovers[case.failover.handover.value] += 1
-        outcome.branches.finished += len(own.spec.schedule) in injected_faults(result.events)
+        if len(own.spec.schedule) in injected_faults(result.events):
+            outcome.branches.finished += 1
         if not result and not (result.verdict == "unknown" and is_by_chance(result.gaps, _BY_CHANCE)):
             outcome.branches.failed += 1
             return _with_failed_branch(config, outcome, result)
