@@ -13,7 +13,7 @@ _BRIEF_EXAMPLES = 2
 _PURPOSES = {
     "Your program": "config init update compose-file service producer sample url allow-address "
     "topic feed setup instances restarts grace-period until-caught-up python "
-    "client-property role virtual-time skip-waits",
+    "client-property role virtual-time skip-waits pdb run-application",
     "Reading the history": "format field function only per-key",
     "What is checked": "effects effects-per-input pipeline dead-letters key schema-registry "
     "expect input-ids output-ids verify allow recover-within strict plugin permanent ordinary-topics "
@@ -23,7 +23,8 @@ _PURPOSES = {
     "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "
-    "kafka-code kafka-baseline exclude-class real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
+    "kafka-code kafka-baseline exclude-class java-debugger "
+    "real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
     "zookeeper-properties volume-size chart-version show-input",
     "Clients and their settings": "clients workload rate transaction-version producer-properties producer-property "

@@ -148,7 +148,7 @@ def flags(options):
 def failure_of(start, options, fencepost):
     """Start the run. Return what it printed, or nothing if it passed."""
     options = {"mode": "zk"} | options
-    operations = OPERATIONS if options["mode"] == "zk" else MOVES
+    operations = OPERATIONS if options["mode"] == "zk" or "plugin" in options else MOVES
     steps = [{"do": "wait", "for": "2s"}, {"do": "restart", "node": 1}]
     Path("steps.json").write_text(json.dumps({"mode": options["mode"], "steps": steps}))
     Path("operations.json").write_text(json.dumps(operations))

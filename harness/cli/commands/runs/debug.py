@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     chosen_run,
 )
@@ -24,7 +25,9 @@ class DebugOptions(VerdictOptions, CodeOptions):
     run_dir: Path | None = None
 
 
-@click.command(short_help="Step through a stored run, forwards and back.")
+@click.command(
+    cls=GroupedCommand, first=("store", "plugin"), short_help="Step through a stored run, forwards and back."
+)
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
 @shared.declared(shared.PLUGIN, *shared.KAFKA_CODE)

@@ -7,6 +7,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.runs.debug import open_session
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     chosen_run,
@@ -42,7 +43,11 @@ class ReplayOptions(VerdictOptions, CodeOptions):
     runs_application: bool
 
 
-@click.command(short_help="Run a stored run again, and compare event by event.")
+@click.command(
+    cls=GroupedCommand,
+    first=("at", "interactive", "plugin"),
+    short_help="Run a stored run again, and compare event by event.",
+)
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
 @Option(

@@ -8,6 +8,7 @@ import click
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.runs.replay import RUN_APPLICATION
+from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
     chosen_run,
@@ -38,7 +39,9 @@ class ShrinkOptions(CodeOptions):
     as_json: bool
 
 
-@click.command(short_help="Find the smallest run that still breaks the rule.")
+@click.command(
+    cls=GroupedCommand, first=("rule", "budget", "jobs"), short_help="Find the smallest run that still breaks the rule."
+)
 @shared.RUN_DIR
 @Option(
     "--rule",
