@@ -65,7 +65,7 @@ def test_a_theme_alone_reaches_its_fencing_checks(mode, theme):
         ("KAFKA-1096", "zk", Theme.CONTROLLER),
         ("KIP-380-A", "zk", Theme.BROKER),
         ("OFFSET-COMMIT-FENCING-MEMBER", "kraft", Theme.CONSUMER),
-        ("KAFKA-1211", "kraft", Theme.LEADER),
+        ("KAFKA-1211", "zk", Theme.LEADER),
     ],
 )
 def test_the_seed_with_the_theme_finds_a_removed_fence(bug, mode, theme, turn):
