@@ -118,12 +118,14 @@ class Contract:
             return after
         for member in self._flagged.members(after):
             flag = flag_of(member)
-            if flag is Inconsistent or isinstance(flag, Inconsistent):
+            error = member if flag is member else member[1]  # as in Go's `return state, err`
+            if flag is Inconsistent or isinstance(flag, Inconsistent) or isinstance(error, Inconsistent):
                 raise ModelError(
                     f"model {self.model.name}: `step` returned Inconsistent as a state for {operation.words():.80}; to "
                     "reject an operation, return Inconsistent(reason), with a reason and outside any list or tuple"
                 )
-            if isinstance(member, BaseException) or (isinstance(member, type) and issubclass(member, BaseException)):
+            is_exception = issubclass(member if isinstance(member, type) else type(member), BaseException)
+            if is_exception or member is NotImplemented:
                 raise not_a_state(self.model, member, operation)
             if type(flag) is bool and not self._flagged.is_state(member, state, operation):
                 raise ModelError(
@@ -164,7 +166,7 @@ class Contract:
                 if after is None and HAS_BUILT_REJECTION[0]:
                     false_states.require_return(self.model, state, operation)
                 if type(after) in suspects and (
-                    type(after) is not tuple or (after and after[-1] is False and after[0] == state)
+                    type(after) is not tuple or (after and after[-1] is False and after[0] in (state, None))
                 ):
                     false_states.require_state(self.model, initial, state, operation)
                 state = after

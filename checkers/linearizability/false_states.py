@@ -62,7 +62,7 @@ class FalseStates:
     def require_state(self, model: Model, initial: Any, state: Any, operation: Operation) -> None:
         """Raise ModelError if the result of this step is meant as a rejection."""
         after = model.step(state, operation)
-        if type(after) is tuple and after != (state, False):
+        if type(after) is tuple and not _is_refusing_pair(after, state, initial):
             return
         if self._is_rejection(model, initial, state, operation, after):
             raise not_a_state(model, after, operation)
@@ -74,7 +74,7 @@ class FalseStates:
             outcome = _tried(model, before, operation._replace(result=result))
             if outcome is _NO_STATE:
                 return None
-            return outcome == (before, False) if type(after) is tuple else type(outcome) is type(after)
+            return _is_refusing_pair(outcome, before, initial) if type(after) is tuple else type(outcome) is type(after)
 
         if after is not None and after in _parts((state, operation.argument, operation.result, operation.process)):
             return False
@@ -113,6 +113,11 @@ class FalseStates:
                 states.append(after)
         kinds = set(map(type, states))
         return states + [part for part in islice(_parts(operation.result), _TRIED) if type(part) in kinds]
+
+
+def _is_refusing_pair(after: Any, state: Any, initial: Any) -> bool:
+    may_be_state = initial is None or isinstance(initial, tuple) or isinstance(state, tuple)
+    return bool(after == (state, False) or (after == (None, False) and not may_be_state))
 
 
 def _tried(model: Model, state: Any, operation: Operation) -> Any:

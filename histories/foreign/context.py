@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
-from fencepost.histories.foreign.names import NameMapping, ResultMeaning
+from fencepost.histories.foreign.names import NameMapping, ResultMeaning, synonyms
 
 #: The values of the option `negative_answers`.
 CHECK_ANSWERS, IGNORE_ANSWERS = "check", "ignore"
@@ -91,6 +91,8 @@ class ReadContext:
     misnumbered: the error for function numbers that do not fit. It waits, because one about an unread field helps more.
     has_found: a field such as `Found` says whether a key exists, so an empty value differs from none.
     found_when_empty: that field's values in the reads of an empty string: True, or None where it is missing.
+    found_by_writes: for each function that writes, that field's values where it returns nothing else.
+    is_ok_found: a read with a false `Ok` was taken to have found nothing.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -122,6 +124,20 @@ class ReadContext:
     misnumbered: Exception | None = None
     has_found: bool = False
     found_when_empty: set[bool | None] = field(default_factory=set)
+    found_by_writes: dict[str, set[bool]] = field(default_factory=dict)
+    is_ok_found: bool = False
+
+    def write_found(self, f: str, is_found: bool) -> None:
+        """Account for the field `Found` of a write. If it is constant, it is a zero value or an acknowledgment."""
+        seen = self.found_by_writes.setdefault(f, set())
+        if is_found in seen:
+            return
+        seen.add(is_found)
+        if len(seen) > 1 and not self.is_verbatim and set(self.names.ignored_results).isdisjoint(synonyms(f)):
+            self.gap(
+                f"{f} says whether it found its key, which was not checked; use a model of your own, or add "
+                f"--field {f}.result=ignore if that means nothing"
+            )
 
     def value_found(self, f: str, value: Any, is_found: bool | None) -> Any:
         """Return the result of a read, given its value and whether it says that the key exists."""

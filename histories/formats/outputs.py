@@ -113,6 +113,8 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         elif f == "delete" and found is not None:
             fields[ANSWER] = not _is_no(found)
             lines.reading.has_found = True
+        elif f != "delete":
+            lines.reading.write_found(f, found is not None and not _is_no(found))
         value = None
     elif f in QUERIES:
         value = lines.reading.value_found(f, value, None if found is None else not _is_no(found))
@@ -207,6 +209,7 @@ def _decided(
             lines.remark(
                 f"a {op.f} with Ok false is read as having found nothing; if it failed, add --field Ok=applied"
             )
+            lines.reading.is_ok_found = True
             ops.append(op._replace(value=None))
         elif op.f in sometimes_true and normalize_name(op.f) == "delete":
             ops.append(op._replace(value=False))  # it may have found nothing

@@ -264,7 +264,7 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
         _words(name) == ["id"] and distinct == len(in_invocations) > 0
     ):
         return None
-    if named == "found" and (empty := [use for use in uses if use.value is True and use.call.result == ""]):
+    if named == "found" and (empty := [use for use in uses if use.value is True and _has_read_nothing(use.call)]):
         return _Suspect(named, empty[0].call)
     if named == "applied":
         uses = [use for use in uses if use.value not in _HTTP_SUCCESS]
@@ -297,6 +297,10 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
     if live and isinstance(name, StructField):
         return _Suspect("value", live[0].call, True)
     return None
+
+
+def _has_read_nothing(call: Call) -> bool:
+    return call.result == "" or (call.result is None and call.type == OK and call.f == "get")
 
 
 def _may_hold_reads(answers: list[_Use]) -> bool:

@@ -142,6 +142,9 @@ def honouring_found(model: KeyValue, operations: Sequence[Operation], reading: R
         reading.gap("only some reads of an empty value say whether they found their key; write that field in all")
     pairs = (operation.argument for operation in operations if operation.f.endswith(("put", "append")))
     if True in flags or any(value in ("", None) for _, value in chain(model.initial, pairs)):
+        if not reading.has_found:
+            reading.gap("with empty values, the meaning of Ok matters; add --field Ok=found or --field Ok=applied")
+            return model
         return _WithAbsence(initial=model.initial, is_empty_found=None not in flags)
     return model
 

@@ -47,7 +47,7 @@ def check_object(
             operations.extend(batch)
             tally.add(batch, batch.failed)
     outcome.evidence = evidence = tally.evidence(operations)
-    if reading.has_found:
+    if reading.has_found or reading.is_ok_found:
         from fencepost.checkers.linearizability.models.key_value import KeyValue, honouring_found
 
         model = honouring_found(model, operations, reading) if type(model) is KeyValue else model

@@ -182,7 +182,7 @@ def test_a_model_may_raise_inconsistent(engine: Any) -> None:
 @pytest.mark.parametrize(
     ("initial", "reject"),
     [
-        (0, lambda _: None),
+        *product([0], [lambda _: None, lambda _: (None, False), lambda _: NotImplemented, lambda state: (state, NO)]),
         *product([0, None], [forgetting, ValueError, lambda _: "stale", lambda state: (state, False)]),
     ],
 )
@@ -209,6 +209,7 @@ def with_prepared_rejection(state: Any, op: Operation) -> Any:
         Given(0, lambda state, _: NO if state == "is full" else "is full" if state else 1),
         Given(None, lambda state, _: None if state else "is on"),
         Given(None, lambda _, op: (op.result, False)),
+        Given((None, False), lambda state, op: (None, False) if state[1] == op.result else (op.argument, True)),
         Given((), lambda state, op: (state, bool(op.result))),
     ],
 )
