@@ -1,7 +1,7 @@
 """Tells when a service has given up on a dependency that refuses its calls.
 
 A driver repeats a refused call by itself. The service's own error handling has run only once its process exits, or it
-goes on to later input.
+goes on to later input. Each of its consumers that has input must go on, because some may not need the dependency.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -10,6 +10,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.histories.event import OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import AppCommit, AppProduce, DependencyAnswer, DependencyStep
 
@@ -30,19 +31,25 @@ class Blockade:
         self._later_input: dict[str, int] = {}
         #: By group and partition, the last committed offset.
         self._committed: dict[tuple[str, str], int] = {}
-        self._has_gone_on = False
+        #: By partition, the offset of the last write.
+        self._written: dict[str, int] = {}
+        #: The group and the topic of each consumer that has gone on.
+        self._gone_on: set[tuple[str, str]] = set()
 
     def feed(self, event: Event) -> None:
         """Take the next event of the history."""
         if isinstance(event, DependencyStep) and event.cut and event.instance in self._instances:
             self.refused.append(event)
-        elif isinstance(event, AppProduce) and self.refused and event.type == OK and event.base_offset is not None:
-            self._later_input.setdefault(event.key, event.base_offset)
+        elif isinstance(event, AppProduce) and event.type == OK and event.base_offset is not None:
+            self._written[event.key] = event.base_offset
+            if self.refused:
+                self._later_input.setdefault(event.key, event.base_offset)
         elif isinstance(event, AppCommit) and event.type == OK and event.instance in self._instances:
             for key, offset in event.offsets.items():
                 # Auto-commit soon passes the refused record while the driver still retries. More needs another poll.
                 is_late_step = self.is_long(event.time_us) and offset > self._committed.get((event.key, key), 0)
-                self._has_gone_on |= is_late_step or offset > self._later_input.get(key, offset)
+                if is_late_step or offset > self._later_input.get(key, offset):
+                    self._gone_on.add((event.key, topic_of(key)))
                 self._committed[event.key, key] = offset
 
     def is_long(self, now_us: int) -> bool:
@@ -53,7 +60,12 @@ class Blockade:
         """Return whether more refusals would show nothing new. `exits` has [instance, event index] pairs."""
         if not self.refused:
             return False
-        return self._has_gone_on or any(
+        behind = {
+            (group, topic_of(key))
+            for (group, key), offset in self._committed.items()
+            if offset <= self._written.get(key, -1)
+        }
+        return bool(self._gone_on and behind <= self._gone_on) or any(
             instance in self._instances and index > self.refused[0].index for instance, index in exits
         )
 

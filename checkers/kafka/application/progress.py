@@ -18,7 +18,8 @@ last of them at least 65 s after any fault. With `--recover-within`, only that t
 
 *ConsumerProgress*, *ProducerProgress.* The time limit counts from the end of the last fault, and starts again with each
 progress. It is the sum of the longest session, rebalance, produce and transaction timeouts that the clients sent, the
-brokers' session and lag timeouts, and 10 s; after a power loss, 60 s more. `--recover-within` replaces it. Only an
+brokers' session and lag timeouts, and 10 s; after a power loss, 60 s more. After refused calls it adds the wait for
+the next retry, up to three times the longest so far. `--recover-within` replaces it. Only an
 offset commit shows a group's progress for certain.
 """
 
@@ -36,7 +37,7 @@ from fencepost.checkers.kafka.application.loops import LateOutput, Loop
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.reader_progress import crash_loop, is_retrying, unfetched_stall
 from fencepost.checkers.kafka.application.readers import failed_attempts, last_work_us, unread_outside_groups
-from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
+from fencepost.checkers.kafka.application.recovery_timeout import backoff_us, end_of, limit_us
 from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, OUTPUT_ENDS, PRODUCER_PROGRESS
 from fencepost.checkers.kafka.application.stall_causes import CRASH_ROUNDS, why_stalled
 from fencepost.checkers.kafka.application.writers import FINAL_ERRORS, sends_of, unacknowledged_tail
@@ -175,7 +176,8 @@ class ApplicationProgress:
 
     def _waited(self, since_us: int) -> str:
         after = f", although all faults had ended at {seconds(self.healed_us)}" if self.healed_us else ""
-        origin = flags.RECOVER_WITHIN if self.reader.app_header.recover_within_us else "from the clients' timeouts"
+        derived = "from the clients' timeouts" + (" and the backoff of its calls" if backoff_us(self.reader) else "")
+        origin = flags.RECOVER_WITHIN if self.reader.app_header.recover_within_us else derived
         return (
             f"for {rough_duration(self.now_us - since_us)}{after} (the limit is {rough_duration(self.limit_us)}, "
             f"{origin})"

@@ -34,7 +34,7 @@ from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.moves import Moves
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.histories.vocabulary import AppCommit, AppFetch, AppJoin, Injected
+from fencepost.histories.vocabulary import AppCommit, AppFetch, AppJoin, DependencyStep, Injected
 
 #: How many times faster than its rate a feed writes.
 _SPEEDS = {Action.FEED: 1.0, Action.RUSH: 5.0, Action.BURST: math.inf}
@@ -335,7 +335,7 @@ class ScriptedServices(RunningServices):
     def _new_blockade(self) -> Blockade:
         blockade = Blockade(self._own)
         for event in self._server.execution.recorder.events[: self._events]:
-            if isinstance(event, AppCommit):  # a later commit of the same offset is no progress
+            if not isinstance(event, DependencyStep):  # it needs the offsets so far, but no earlier refusal
                 blockade.feed(event)
         return blockade
 

@@ -76,3 +76,14 @@ def test_a_dependency_refuses_until_an_exit_or_a_commit_of_later_input(
     for event in run.produce("c", to="in-0").commit(committed).recorder.events:
         blockade.feed(event)
     assert blockade.has_given_up(exits) == has_given_up
+
+
+@pytest.mark.parametrize(("committed", "has_given_up"), [(1, False), (3, True)])
+def test_another_group_of_the_service_does_not_end_a_refusal(committed: int, has_given_up: bool) -> None:
+    run, blockade = Run().produce("ab", to="in-0").commit(1), Blockade([0])
+    call = {"instance": 0, "connection": 1, "cut": True}
+    run.recorder.observe(run.now_us, DependencyCall.F, HOST, "db", call, None, None)
+    run.produce("c", to="in-0").ask("app-commit", "metrics", offsets={"in-0": 3}, producer=None)
+    for event in run.commit(committed).recorder.events:
+        blockade.feed(event)
+    assert blockade.has_given_up([]) == has_given_up

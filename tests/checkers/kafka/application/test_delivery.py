@@ -1,7 +1,10 @@
 """Delivery and progress of consumers whose output is not known."""
 
 import pytest
-from application_history import SECOND_US, Run
+from application_history import HOST, SECOND_US, Run
+
+from fencepost.histories.vocabulary import DependencyCall
+from fencepost.nemesis.kinds.dependencies import RefuseCalls
 
 FED = {"fed": ["in"], "pipelines": [], "is_service": True, "was_stopped": True}
 
@@ -133,3 +136,20 @@ def test_a_seek_after_a_restart_is_not_blamed_on_a_filter_or_a_setting() -> None
 def test_a_write_after_a_restart_is_not_blamed_on_a_retry() -> None:
     [violation] = Run().produce("a").kill().produce("a").check().violations
     assert "after its restart" in violation.message
+
+
+@pytest.mark.parametrize(
+    ("calls_again", "waited_s", "stalls"), [(False, 820, False), (False, 900, True), (True, 820, True)]
+)
+def test_a_backoff_that_outlasts_a_refusal_is_no_stall(calls_again: bool, waited_s: int, stalls: bool) -> None:
+    run = fed().join().fetch().commit(1).fault(500, RefuseCalls.name)
+    for wait_s in (0, 140, 280, 100)[: 3 + calls_again]:
+        call = {"instance": 0, "connection": 1, "cut": wait_s != 100}
+        run.wait(wait_s).recorder.observe(run.now_us, DependencyCall.F, HOST, "db", call, None, None)
+    assert ("ConsumerProgress" in run.wait(waited_s).check(**FED, recover_within_us=None).counts) == stalls
+
+
+def test_a_consumer_with_offsets_in_its_database_is_not_told_to_keep_them_there() -> None:
+    [violation] = fed().fetch().produce("a").kill().fetch(3).produce("d").check().violations
+    assert violation.message.rstrip(".").endswith("instance 0 went on at offset 3 of in-0")
+    assert "it commits no offsets" in violation.message
