@@ -221,6 +221,8 @@ class Header(_TypedObject):
     steps: Sequence[str] = ()
     #: A sentence for each part of the input that bears on these steps, and is not simulated.
     untested_input: Sequence[str] = ()
+    #: The topics that must stay writable during these steps.
+    writable_topics: Sequence[str] = ()
 
     # A user's program. The checkers' `ApplicationHeader` and `ClientFacts` have the fields.
     application: Mapping[str, Any] | None = None

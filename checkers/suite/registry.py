@@ -62,6 +62,7 @@ from fencepost.checkers.kafka.offsets.generations import Generations
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
 from fencepost.checkers.kafka.procedures.data import ProcedureData
 from fencepost.checkers.kafka.procedures.outcome import ProcedureOutcome
+from fencepost.checkers.kafka.procedures.writes import ProcedureWrites
 from fencepost.checkers.kafka.promises.decisions import Decisions
 from fencepost.checkers.kafka.promises.durability import Promises
 from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
@@ -249,6 +250,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientService,
     ProcedureData,
     ProcedureOutcome,
+    ProcedureWrites,
     Application,
     ClientLibrary,
     ServedClients,

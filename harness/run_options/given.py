@@ -126,6 +126,7 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
 
     fault: tuple[str, ...] = ()
     assume: tuple[str, ...] = ()
+    stays_writable: bool = False
     profile: str | None = None
     transaction_version: str | None = None
     #: The command has set `workload_kind`, and not the user.

@@ -10,22 +10,27 @@ from fencepost.harness.cluster_files.described.own_settings import (
     with_own_releases,
     with_own_settings,
 )
+from fencepost.harness.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.cluster_files.manifests.kubernetes import resources
 from fencepost.harness.formats.yaml_tree import text_at
 from fencepost.harness.run_options.configuration_files import Configuration, mode_of_nodes, named
 from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 from fencepost.harness.simulation.spec.procedures.account import InputAccount, falling_retention
 from fencepost.harness.simulation.spec.procedures.reading import StepReader, read_metadata_level, setting_text
 from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.workload.procedure import CANARY
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.values import ANYTHING, BOOLEAN, OBJECT, TEXT, FieldReader, whole
+from fencepost.model.configuration.cluster.precedence import MIN_ISR
 from fencepost.model.configuration.features import LOWEST_SIMULATED, metadata_level, settings_at
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
 from fencepost.model.configuration.releases import TABLE, listed_release, nearest_release
 from fencepost.model.procedures.settings import BOOTSTRAP_SERVERS, VOTERS
-from fencepost.model.procedures.steps import Procedure
+from fencepost.model.procedures.steps import Action, Procedure
 
 _NEXT_MAJOR = (int(max(TABLE)[0]) + 1, 0)
 
@@ -150,8 +155,8 @@ def with_procedure(
     spec = with_checked_lines(replace(spec, procedure=procedure, duration_us=options.duration or 0), description, typed)
     account = InputAccount()
     account.add_steps(spec)
-    for name in reader.not_modelled:
-        account.add_setting(name, reaches_run=False)
+    for name, values in reader.not_modelled.items():
+        account.add_setting(name, values, reaches_run=False)
     notes = []
     if cluster.release and procedure.other_release:
         nearest = nearest_release(version_of(cluster.release) or (0, 0), {}).name
@@ -175,3 +180,29 @@ def with_account(spec: RunSpec, account: InputAccount, configuration: Configurat
     account.add_unchanged(spec, (*description.all_settings, *typed))
     untested = (*falling_retention(spec), *(() if is_assumed else untested_input(account, description)))
     return replace(spec, procedure=replace(spec.procedure, untested=untested))
+
+
+def with_writable_topics(spec: RunSpec, described: Sequence[DescribedTopic]) -> RunSpec:
+    """Return the spec for --must-stay-writable. Of the generated topics, only the canary's is like the user's."""
+    procedure, kafka = spec.procedure, config_of(spec).kafka
+    if procedure is None:
+        raise InputError("--must-stay-writable: use it with a --schedule that has steps")
+    written = [
+        operation.key for operation in (spec.operations if spec.workload else ()) if operation.f == "create-topic"
+    ]
+    written += [str(step.request["topic"]) for step in procedure.steps if step.action is Action.CREATE_TOPIC]
+    minimums = {step.settings[MIN_ISR] or 1 for step in procedure.steps if MIN_ISR in step.settings}
+    stricter = [
+        topic.name
+        for topic in described
+        if any(
+            topic.spare_replicas(kafka.default_replication_factor, int(topic.modelled.get(MIN_ISR, default)))
+            < kafka.default_replication_factor - int(spec.topic_config.get(MIN_ISR, default))
+            for default in (kafka.min_insync_replicas, *minimums)
+        )
+    ]
+    untested = list(procedure.untested)
+    if stricter:
+        untested.append(f"the run's topics have more spare replicas than {some(stricter)}; rehearse with only those")
+    topics = tuple(dict.fromkeys((CANARY, OFFSETS_TOPIC, *written)))
+    return replace(spec, procedure=replace(procedure, writable_topics=topics, untested=tuple(untested)))

@@ -213,6 +213,10 @@ def build_spec(
     answer = answer if each_topic else with_weakest
     if has_steps:
         answer = answer._replace(spec=with_account(answer.spec, account, configuration, bool(options.assume)))
+    if options.stays_writable:
+        from fencepost.harness.run_options.procedure_spec import with_writable_topics
+
+        answer = answer._replace(spec=with_writable_topics(answer.spec, answer.topics))
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")

@@ -175,6 +175,8 @@ class Procedure:
     metadata_version: int = 0
     #: A sentence for each part of the input that bears on the steps and is not simulated. It prevents a pass.
     untested: tuple[str, ...] = ()
+    #: The topics that must stay writable during the steps.
+    writable_topics: tuple[str, ...] = ()
 
     @property
     def releases(self) -> list[str]:
@@ -213,4 +215,5 @@ class Procedure:
             "load_period_us": self.load_period_us,
             "metadata_version": self.metadata_version,
             **({"untested": list(self.untested)} if self.untested else {}),
+            **({"writable_topics": list(self.writable_topics)} if self.writable_topics else {}),
         }

@@ -13,7 +13,6 @@ from fencepost.harness.cluster_files.described.description import (
     RACK,
     Description,
     Platform,
-    roles_of,
     values_of,
 )
 from fencepost.harness.cluster_files.described.identities import short_host
@@ -68,7 +67,8 @@ def differences_of(
         if name in FOLDER_SETTINGS and meets_folders:
             found.rehearsed.append(name)
         else:
-            found.add_setting(name, reaches_run=is_simulated and name not in fixed)
+            values = [item.value for item in planned.all_settings if item.name == name]
+            found.add_setting(name, values, reaches_run=is_simulated and name not in fixed)
     found.untested += [*_of_deployment(today, planned), *_of_pods(today, planned), *_of_topics(today, planned)]
     read = {*found.rehearsed, *found.harmless, *found.untested}
     # A reader replaces some settings before they reach a node, such as the listeners of pods.
@@ -212,11 +212,9 @@ def _of_deployment(today: Description, planned: Description) -> Iterator[str]:
 
 
 def _of_pods(today: Description, planned: Description) -> Iterator[str]:
-    """Yield the changes that are lost where a reader makes up the roles and the addresses of pods."""
+    """Yield the changes that are lost where a reader makes up the addresses of pods."""
     if today.platform is not Platform.KUBERNETES:
         return
-    if _unlisted_controllers(planned) > _unlisted_controllers(today):
-        yield f"a controller that {VOTERS} does not list (Kafka does not start it)"
     for name in (VOTERS, BOOTSTRAP_SERVERS, CONNECT, CLUSTER_ID, *_OF_QUORUM_LISTENER):
         old, new = (
             {entry for group in files.groups for entry in values_of(group.properties).get(name, "").split(",") if entry}
@@ -224,11 +222,6 @@ def _of_pods(today: Description, planned: Description) -> Iterator[str]:
         )
         if old - new and new - old:
             yield name
-
-
-def _unlisted_controllers(files: Description) -> int:
-    voters = sum("controller" in roles_of(own) for _, own in files.nodes)
-    return sum(site.count for site in files.sites if site.is_voter) - voters if voters else 0
 
 
 def _of_topics(today: Description, planned: Description) -> Iterator[str]:

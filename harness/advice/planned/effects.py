@@ -8,15 +8,15 @@ from fencepost.checkers.kafka.procedures.durability import SettingChange, settin
 from fencepost.harness.advice.planned.claims import FileCheck
 from fencepost.harness.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.results.analysis.outages.measurement import Outage, outages
-from fencepost.harness.results.analysis.outages.totals import OutageStats, outage_words
+from fencepost.harness.results.analysis.outages.totals import OutageStats, outage_words, scale_notes
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload.procedure import CANARY
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.configuration.cluster.precedence import MIN_ISR
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.model.configuration.cluster.precedence import MIN_ISR, TRANSACTIONS_MIN_ISR, TRANSACTIONS_REPLICATION
 
 #: The rows of --must-stay-writable that a rehearsal answers: its own steps, and any one broker after them.
 ROLL, BROKER = WRITABLE_ROWS = ("rolling-restart", "broker")
@@ -64,6 +64,7 @@ def effects_of(result: RunResult, first_step: int) -> Effects:
     settings = setting_changes(header, events)
     notes = checker_notes(result.verdict, ((each.checker, each.notes) for each in result.results))
     others = [str(note) for note in notes if note not in {change.message for change in settings}]
+    others += scale_notes(header.times_divided_by) if downtime else []
     return Effects(downtime, settings, others, stops, controllers)
 
 
@@ -82,7 +83,7 @@ def writes_check(spec: RunSpec, topics: Sequence[DescribedTopic], effects: Effec
         obstacles.append(f"writes or commits stop at {steps} until a broker is back")
     if effects.stops or BROKER in rows:
         of_minimum = [change for change in effects.settings if change.name == MIN_ISR]
-        minimums = [int(value) for change in of_minimum for value in change.after.split(" or ")]
+        minimums = [value for change in of_minimum for value in _numbers(change.after)]
         named = {topic.name: topic for topic in topics or [DescribedTopic("default topics")]}
         named.setdefault(OFFSETS_TOPIC, DescribedTopic(OFFSETS_TOPIC, replicas=kafka.offsets_topic_replication_factor))
 
@@ -91,11 +92,8 @@ def writes_check(spec: RunSpec, topics: Sequence[DescribedTopic], effects: Effec
             return [
                 name
                 for name, topic in named.items()
-                if int({**topic.modelled, **spec.topic_config}.get(MIN_ISR, default))
-                >= min(
-                    (len(one.isr) for one in topic.placement),
-                    default=topic.replicas or kafka.default_replication_factor,
-                )
+                for minimum in [int({**topic.modelled, **spec.topic_config}.get(MIN_ISR, default))]
+                if topic.spare_replicas(kafka.default_replication_factor, minimum) <= 0
             ]
 
         if names := without_spare(*minimums):
@@ -104,4 +102,19 @@ def writes_check(spec: RunSpec, topics: Sequence[DescribedTopic], effects: Effec
             )
         elif names := without_spare(*(int(change.ignored) for change in of_minimum if change.ignored)):
             doubts.append(f"once the planned {MIN_ISR} applies, writes to {some(names)} stop while a broker is down")
+        doubts += _of_transaction_log(spec, effects.settings)
     return FileCheck(ClaimKind.WRITABLE, len(effects.controllers), obstacles, doubts)
+
+
+def _of_transaction_log(spec: RunSpec, changes: Sequence[SettingChange]) -> list[str]:
+    """Return a doubt if edited settings leave it no spare replica. Kafka reads them when it creates that topic."""
+    kafka, edited = config_of(spec).kafka, {change.name: change.ignored or change.after for change in changes}
+    minimum = max(_numbers(edited.get(TRANSACTIONS_MIN_ISR, str(kafka.transaction_state_log_min_isr))))
+    replicas = min(_numbers(edited.get(TRANSACTIONS_REPLICATION, str(kafka.transaction_state_log_replication_factor))))
+    if minimum < replicas or edited.keys().isdisjoint((TRANSACTIONS_MIN_ISR, TRANSACTIONS_REPLICATION)):
+        return []
+    return [f"if {TRANSACTIONS_TOPIC} gets the planned settings, transactions stop while a broker is down"]
+
+
+def _numbers(values: str) -> list[int]:
+    return [int(value) for value in values.split(" or ")]

@@ -83,6 +83,10 @@ class DescribedTopic:
         moving = [one for one in self.placement if one.target]
         return [*self.placement, *(Partition(one.number, one.target, one.target, one.target[0]) for one in moving)]
 
+    def spare_replicas(self, default_replicas: int, minimum: int) -> int:
+        """Return how many in-sync replicas its weakest partition has above this min.insync.replicas."""
+        return min((len(one.isr) for one in self.placement), default=self.replicas or default_replicas) - minimum
+
     @property
     def modelled(self) -> dict[str, str]:
         """The settings that the model uses."""

@@ -65,10 +65,20 @@ def _container(service: Service, project: ComposeProject, is_swarm: bool) -> Com
         slot=yaml_slot(keys, ("environment",), Syntax.MAP),
         memory_limit=limit and replace(limit, value=in_binary_units(limit.value)),
         mounts=project.mounted_files(service),
-        volume_sources=frozenset(str(mount.source) for mount in service.volumes if not _IS_A_FILE.search(mount.target)),
+        volume_sources=frozenset(
+            str(mount.source)
+            for owner in _volume_owners(service, project)
+            for mount in owner.volumes
+            if not _IS_A_FILE.search(mount.target)
+        ),
         missing_files=[(file.origin, file.path) for file in service.missing_files],
         inactive_profiles=() if project.is_active(service) else tuple(map(str, service.texts_at("profiles"))),
     )
+
+
+def _volume_owners(service: Service, project: ComposeProject) -> list[Service]:
+    others = (project.services.get(name.partition(":")[0]) for name in service.texts_at("volumes_from"))
+    return [*filter(None, others), service]
 
 
 def _volumes(service: Service, project: ComposeProject) -> dict[str, str | None]:
@@ -76,9 +86,8 @@ def _volumes(service: Service, project: ComposeProject) -> dict[str, str | None]
 
     `docker compose down` and `up` replace a volume without a name by an empty one.
     """
-    others = [project.services.get(name.partition(":")[0]) for name in service.texts_at("volumes_from")]
     volumes: dict[str, str | None] = {}
-    for mount in (mount for owner in (*others, service) if owner for mount in owner.volumes):
+    for mount in (mount for owner in _volume_owners(service, project) for mount in owner.volumes):
         options = at(project.sections, "volumes", mount.source, "driver_opts")
         if _IS_A_FILE.search(mount.target):
             continue

@@ -28,9 +28,7 @@ from fencepost.harness.cluster_files.described.description import (
     roles_of,
     values_of,
 )
-from fencepost.harness.cluster_files.described.facts import (
-    unread,
-)
+from fencepost.harness.cluster_files.described.facts import Fact, FactName, unread, without_source
 from fencepost.harness.cluster_files.described.identities import identity_of
 from fencepost.harness.cluster_files.described.staying_up import probe_facts
 from fencepost.harness.cluster_files.described.storage import (
@@ -103,6 +101,7 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     connect = values_of(properties).get("zookeeper.connect", "zookeeper:2181")
     members, other_voters = _members(groups)
     description.nodes = counted_nodes(first.workload["kind"].source, members, connect, other_voters)
+    description.facts += _unlisted_controllers(groups, sum("controller" in roles for _, roles, _ in members))
     description.sites = [one.service.site_of_node(pods[0]) for one, pods in groups]
     if not values_of(properties).get("process.roles"):
         read_ensemble(ensemble, properties, description)
@@ -342,6 +341,15 @@ def _check_one_cluster(groups: Sequence[_Group]) -> None:
             f"{other.origin}: {other.name} and {stated[0][0].name} have different controllers or "
             "ZooKeeper servers; give the manifests of one cluster"
         )
+
+
+def _unlisted_controllers(groups: Sequence[_Group], voters: int) -> list[Fact]:
+    """Return an unverified fact if more pods are controllers than vote. A start script may still change their roles."""
+    origins = [one.service.origin for one, pods in groups for pod in pods if "controller" in roles_of(pod)]
+    if len(origins) <= voters:
+        return []
+    finding = f"{len(origins)} pods are controllers, but Kafka starts only the {voters} in {_VOTERS}"
+    return [without_source(FactName.CLUSTER, finding, origins[-1], "give the others only the role broker")]
 
 
 def _members(groups: Sequence[_Group]) -> tuple[list[tuple[int, str, Sequence[Property]]], int]:

@@ -19,7 +19,7 @@ from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
-from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats, outage_words
+from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats, outage_words, scale_notes
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
@@ -126,9 +126,10 @@ def _downtime_of_steps(result: "RunResult") -> list[str]:
     """Return the worst outage that each step of a procedure has caused."""
     steps, worst = [event.words for event in result.events if isinstance(event, StepBegan)], result.away.worst_by_cause
     lines = [outage_words(worst[step], result.header.times_divided_by) for step in steps if step in worst]
+    scale = scale_notes(result.header.times_divided_by) if lines else []
     if len(lines) < len(steps):
         lines.append("none from the other steps" if lines else "none from any step")
-    return lines
+    return lines + scale
 
 
 def asked_guarantees(spec: "RunSpec") -> list[ClaimKind]:

@@ -95,4 +95,6 @@ def procedure_in_header(spec: RunSpec, header: Header) -> Header:
     )
     if spec.procedure.untested:
         fields.update(Header(untested_input=list(spec.procedure.untested)))
+    if spec.procedure.writable_topics:
+        fields.update(Header(writable_topics=list(spec.procedure.writable_topics)))
     return fields

@@ -9,6 +9,8 @@ import click
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
+    FLAG,
+    Option,
     declared,
     typed_command,
 )
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
     short_help="Simulate one cluster under one schedule of faults.",
 )
 @declared(shared.SEED, *shared.SIMULATED_RUN)
+@Option("--must-stay-writable stays_writable", FLAG, "Fail if a step of a procedure blocks writes.")
 @reads(SimulationOptions)
 def run(options: SimulationOptions) -> int:
     """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run.

@@ -205,3 +205,9 @@ def outage_words(outage: Outage, times: int, with_cause: bool = True) -> str:
     return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end}" + (
         f" ({why})" if with_cause else ""
     )
+
+
+def scale_notes(times: int) -> list[str]:
+    """Return a caveat for the downtime of steps, if the run has shortened the user's timeouts by this factor."""
+    note = f"downtime is scaled by {times} from shortened timeouts, which overstates one that waits for no timeout"
+    return [note] if times > 1 else []

@@ -39,6 +39,12 @@ _HARMLESS = re.compile(
     r"|metrics\.(num\.samples|recording\.level|sample\.window\.ms)|log4j\..*|group\.initial\.rebalance\.delay\.ms"
     r"|.*\.purgatory\.purge\.interval\.requests|autopurge\..*"
 )
+#: These are harmless only with such values. Kafka's check of its file accepts others too.
+_HARMLESS_VALUES = {
+    "num.replica.fetchers": r"[1-9]\d*",
+    "metrics.recording.level": "(?i)info|debug|trace",
+    "group.initial.rebalance.delay.ms": r"\d{1,4}|10000",  # An empty group stands still for this long.
+}
 _NEW_DISKS = (Action.FORMAT, Action.WIPE, Action.RESTORE)
 _OF_REPLICAS = (*_NEW_DISKS, *REMOVALS, Action.ADD, Action.DRAIN, Action.REASSIGN_PARTITION)
 #: A setting that is not modelled -> the value that the model assumes, and the actions on which another one bears.
@@ -76,13 +82,15 @@ class InputAccount:
     other_services: list[str] = field(default_factory=list)
     bearing: list[str] = field(default_factory=list)
 
-    def add_setting(self, name: str, reaches_run: bool = True) -> None:
-        """Account for a changed setting. reaches_run: the simulated node gets the new value."""
+    def add_setting(self, name: str, values: Iterable[str | None], reaches_run: bool = True) -> None:
+        """Account for a changed setting and its new values. reaches_run: the simulated nodes get them."""
         is_modelled = reaches_run and (name in server_fields() or name in zookeeper_fields())
         if name in (*MEMBERSHIP, RELEASE) or (is_modelled and _REHEARSED.fullmatch(name)):
             names = self.rehearsed
         else:
-            names = self.harmless if _HARMLESS.fullmatch(name) else self.untested
+            usual = _HARMLESS_VALUES.get(name, ".*")
+            are_usual = all(value is None or re.fullmatch(usual, value.strip()) for value in values)
+            names = self.harmless if _HARMLESS.fullmatch(name) and are_usual else self.untested
         names += [name] if name not in names else []
 
     def add_steps(self, spec: RunSpec) -> None:
@@ -94,9 +102,9 @@ class InputAccount:
                 is_checked = name == PROTOCOL_VERSION or (ROLES in step.settings and (name, value) in FOR_KRAFT.items())
                 if not (spec.mode == "migration" and is_checked):
                     # Only the checks of a planned change compare these with the number of brokers.
-                    self.add_setting(name, reaches_run=not name.startswith("transaction."))
-            for name in _of_topic(step):
-                self.add_setting(TOPIC_PROPERTIES.get(name, name))
+                    self.add_setting(name, [value], reaches_run=not name.startswith("transaction."))
+            for name, value in _of_topic(step).items():
+                self.add_setting(TOPIC_PROPERTIES.get(name, name), [value])
 
     def add_unchanged(self, spec: RunSpec, given: Iterable[Property]) -> None:
         """Account for the settings of nodes and topics that stay as they are, and bear on the spec's steps."""

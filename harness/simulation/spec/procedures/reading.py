@@ -128,6 +128,7 @@ def stored_procedure(data: Any, where: str) -> Procedure:
         other_release=reader.take("other_release", TEXT, "3.7" if is_before_3_8 else ""),
         varies_starts=reader.take("varies_starts", BOOLEAN, False),
         load_period_us=reader.take("load_period_us", whole(0), 0),
+        writable_topics=tuple(map(str, reader.take("writable_topics", LIST, []))),
         untested=tuple(map(str, reader.take("untested", LIST, []))),
     )
     if level := reader.take("metadata_version", whole(0), 0):
@@ -146,7 +147,7 @@ class StepReader:
 
     def __init__(self, source: str, is_stored: bool = False, minimum: int | None = None) -> None:
         self._source, self._is_stored, self._minimum = source, is_stored, minimum
-        self.not_modelled: list[str] = []
+        self.not_modelled: dict[str, list[str | None]] = {}
 
     def read(self, steps: list[Any]) -> tuple[Step, ...]:
         """Return the steps of the field `steps`."""
@@ -215,8 +216,8 @@ class StepReader:
                 changes[name] = str(self._minimum)
             elif name in _VALUES or (self._is_stored and is_only_checked(name)) or _is_kept(name, text, where):
                 changes[name] = text
-            elif name not in self.not_modelled:
-                self.not_modelled.append(name)
+            else:
+                self.not_modelled.setdefault(name, []).append(text)
         return changes
 
 

@@ -65,7 +65,12 @@ def test_a_skipped_file_that_differs_is_untested(name, planned, is_untested):
 
 @pytest.mark.parametrize(
     ("more", "is_listed"),
-    [({}, True), ({"command": "kafka-topics --delete --topic a"}, False), ({"volumes": ["./2:/data"]}, False)],
+    [
+        ({}, True),
+        ({"command": "kafka-topics --delete --topic a"}, False),
+        ({"volumes": ["./2:/data"]}, False),
+        ({"volumes_from": ["c2"]}, False),
+    ],
 )
 def test_another_service_is_only_listed_unless_it_can_act_on_the_cluster(more, is_listed):
     found = change_of(with_service(image="postgres:17"), with_service(image="postgres:18", **more)).differences
@@ -94,8 +99,8 @@ def test_variables_of_compose_count_where_they_are_used():
 )
 def test_a_new_pod_does_not_hide_its_list_of_voters(voters, is_untested):
     planned = STATEFUL_SET.replace("replicas: 3", "replicas: 4").replace("2@bus-2:9093", voters)
-    untested = change_of([STATEFUL_SET], [planned]).differences.untested
-    assert any("controller.quorum.voters" in name for name in untested) == is_untested
+    doubts = change_of([STATEFUL_SET], [planned]).doubts
+    assert any("controller.quorum.voters" in doubt for doubt in doubts) == is_untested
 
 
 def test_an_added_log_directory_is_untested():
@@ -114,6 +119,7 @@ def test_a_node_exits_if_its_metadata_log_is_left_behind(command):
 def test_a_roll_that_blocks_writes_fails_its_gate(command):
     code, answer = rehearsed(command, SMALL, [SMALL[0] + SLOWER, SMALL[1]], "--must-stay-writable")
     assert (code, statuses(answer)["writable"], answer["steps"][0]["blocks_writes"]) == (1, "violated", True)
+    assert "downtime is scaled by 10" in str(answer["notes"])
 
 
 @pytest.mark.parametrize(
@@ -177,3 +183,22 @@ def test_a_migration_is_ready_only_if_all_claims_hold(command, options, code, cl
     found, printed, _ = command("advise", files, "--migration", "--partitions=1", "--jobs=1", "--json", *options)
     answer = json.loads(printed)
     assert (found, answer["ready"], statuses(answer)[claim]) == (code, code == 0, status), answer["doubts"]
+
+
+@pytest.mark.parametrize(
+    ("name", "usual", "other"),
+    [
+        ("num.replica.fetchers", 4, 0),
+        ("metrics.recording.level", "DEBUG", "WARN"),
+        ("group.initial.rebalance.delay.ms", 10_000, 10_001),
+    ],
+)
+def test_a_setting_is_harmless_only_with_a_usual_value(name, usual, other):
+    changes = [change_of([on_zookeeper(1)], [f"{on_zookeeper(1)}{name}={value}\n"]) for value in (usual, other)]
+    assert [change.differences.untested for change in changes] == [[], [name]]
+
+
+@pytest.mark.parametrize(("minimum", "doubts"), [("1", 0), ("3", 1)])
+def test_a_planned_transaction_log_needs_a_spare_replica(minimum, doubts):
+    effects = Effects(settings=[SettingChange("transaction.state.log.min.isr", "2", minimum, 1, "")], stops=[1])
+    assert len(writes_check(RunSpec(seed=1, draws_cluster=False), [], effects, ()).doubts) == doubts

@@ -8,6 +8,8 @@ from written_procedures import assert_valid, findings, spec_of, step, written
 
 from fencepost.checkers.kafka.procedures.durability import setting_changes
 from fencepost.harness.checked_run.run import run
+from fencepost.harness.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.run_options.procedure_spec import with_writable_topics
 from fencepost.harness.simulation.spec_reading import spec_from_data
 
 AUTO_JOIN, MIN_ISR = "controller.quorum.auto.join.enable", "min.insync.replicas"
@@ -28,6 +30,7 @@ def files(*texts: str) -> dict:
     ("changing", "doubts", "despite_assumption"),
     [
         (step("restart", 1, {"num.io.threads": 16, MIN_ISR: 1}), 0, 0),
+        (step("restart", 1, {"metrics.recording.level": "WARN"}), 1, 0),
         (step("restart", 1, {"message.max.bytes": 100}), 1, 0),
         (step("restart", 1, {"log.retention.hours": 200}), 1, 0),
         (step("restart", 1, {"log.retention.hours": 1}), 2, 1),
@@ -120,3 +123,19 @@ def test_the_result_has_the_effective_minimum_before_and_after(release, steps, e
     changes = [one for one in setting_changes(result.header, result.events) if one.name == MIN_ISR]
     assert [(one.before, one.after, one.ignored) for one in changes] == expected
     assert {one.message for one in changes} <= {note for checked in result.results for note in checked.notes}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.parametrize(("minimum", "verdict"), [(2, "valid"), (3, "invalid")])
+def test_a_procedure_must_stay_writable_on_request(mode, minimum, verdict):
+    steps = step("alter-config", topic="canary", setting=f"{MIN_ISR}={minimum}"), step("restart", 1)
+    stored = spec_of(written(*steps, workload=[], mode=mode), stays_writable=True).to_data()
+    result = run(spec_from_data(stored, "spec.json"))
+    assert (result.verdict, set(findings(result)) - {("ProcedureStaysWritable", "step 2")}) == (verdict, set())
+
+
+@pytest.mark.parametrize(("minimum", "doubts"), [(2, 0), (3, 1)])
+def test_a_stricter_topic_than_the_runs_leaves_writes_untested(minimum, doubts):
+    topics = [DescribedTopic("ledger", 1, 3, ((MIN_ISR, str(minimum)),))]
+    assert len(with_writable_topics(spec_of(written(step("restart", 1))), topics).procedure.untested) == doubts
