@@ -14,7 +14,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 
 STAYS_WRITABLE = Rule(
     "ProcedureStaysWritable",
@@ -68,11 +68,11 @@ class ProcedureWrites(ProcedureChecker):
             if len(running) < needed:
                 self._is_blocked = True
                 why = f"{len(running)} of its replicas run, and it needs {needed}"
-                message = f"Writes to {name} stop at {step.words} until a broker is back: {why}"
+                message = f"Writes to {key_of(name)} stop at {step.words} until a broker is back: {why}"
                 self.blame(STAYS_WRITABLE, message, event, step, event)
                 return
             if len(replicas) - len(down) < needed and not self._doubt:
-                self._doubt = f"with another placement of its replicas, writes to {name} stop at {step.words}"
+                self._doubt = f"with another placement of its replicas, writes to {key_of(name)} stop at {step.words}"
 
     def finish(self) -> Result:
         if self._doubt and not self._is_blocked:

@@ -139,3 +139,10 @@ def test_a_procedure_must_stay_writable_on_request(mode, minimum, verdict):
 def test_a_stricter_topic_than_the_runs_leaves_writes_untested(minimum, doubts):
     topics = [DescribedTopic("ledger", 1, 3, ((MIN_ISR, str(minimum)),))]
     assert len(with_writable_topics(spec_of(written(step("restart", 1))), topics).procedure.untested) == doubts
+
+
+@pytest.mark.slow
+def test_writes_that_depend_on_the_runs_placement_are_unknown():
+    steps = written(step("stop", 1), step("restart", 4), step("start", 1), workload=[], cluster={"brokers": 6})
+    result = run(spec_of(steps, stays_writable=True))
+    assert (result.verdict, "writes to canary-0 stop at step 2" in str(result.gaps)) == ("unknown", True)
