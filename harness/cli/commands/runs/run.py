@@ -9,11 +9,11 @@ import click
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
-    FLAG,
     Option,
     declared,
     typed_command,
 )
+from fencepost.harness.cli.values import FLAG
 from fencepost.harness.run_options.given import (
     DEFAULT_SEED,
     SimulationOptions,
