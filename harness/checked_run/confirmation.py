@@ -111,7 +111,7 @@ def _experiment(original: Execution, results: Sequence[Result], findings: Sequen
         copy.run_to_end()
     else:
         # The client must not go on to its next operation, which it does in the instant of the error.
-        copy.run_until(overdue.due_us - (overdue.awaited is Awaited.ANSWER))
+        copy.run_until(overdue.due_us - 1 if overdue.awaited is Awaited.ANSWER else overdue.due_us)
     if copy.recorder.events != original.recorder.events[: len(copy.recorder.events)]:
         return {}
     copy.freeze()

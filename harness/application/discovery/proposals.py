@@ -82,6 +82,9 @@ def _lines_of(place: str, has_others: bool, discovery: Discovery, deployment: De
     is_open = demands.of(place) in (None, Demand.REQUIRED) and demands.per_input(place) is None
     if is_state or not is_open or not is_counted(place, demands) or any(effect.keeps_last for effect in own):
         return
+    # Kafka Streams merges the updates of a key that come close together, which watching may not have seen.
+    if kind_of(place) is Kind.TOPIC and any(topic.endswith("-changelog") for topic in discovery.written):
+        return
     line = number_line(place, str(number_to_state(own)))
     is_sure = _has_seen_all_samples(discovery) and not (is_doubtful or any(effect.copies for effect in own))
     yield line if is_sure else comment(line)

@@ -286,13 +286,17 @@ class _Learner:
         return all(effect.due(traces) == effect.reached(traces).keys() & traces.given(source) for traces in self._both)
 
     def _is_aggregate(self, place: str) -> bool:
-        """Whether a topic has tokens only in headers. Kafka Streams gives a sum the headers of its last input."""
+        """Whether a topic has tokens only in headers. Kafka Streams gives a sum the headers of its last input.
+
+        The first sum of a key may be a single input, and so have its token.
+        """
         traces = self._first.traces
         own = {token for fed in traces.inputs for token in fed.item.tokens | fed.item.context_tokens}
         records = traces.dump.get(place, ())
-        return kind_of(place) is Kind.TOPIC and all(
-            record.context_tokens & own and not record.tokens & own for record in records
-        )
+        first = {record.key: record for record in reversed(records)}
+        sums = [record for record in records if record is not first[record.key]] or records
+        has_headers = kind_of(place) is Kind.TOPIC and all(record.context_tokens & own for record in records)
+        return has_headers and not any(record.tokens & own for record in sums)
 
     def _keeps_only_the_last(self, effect: Effect) -> bool:
         """Whether later inputs replace earlier ones, as in an upsert on a few keys."""

@@ -130,6 +130,17 @@ def test_a_sum_with_the_headers_of_some_inputs_is_state() -> None:
     assert (expected.questions, state.holds_in(flushed(5, 8)), state.holds_in(flushed(7))) == ([], True, False)
 
 
+@pytest.mark.parametrize("is_sum", [True, False])
+def test_only_the_first_sum_of_a_key_may_equal_an_input(is_sum: bool) -> None:
+    def flushed(*ends: int) -> Traces:
+        empty, values = traces_of({}), {end: sum(IDS[:end]) if is_sum else IDS[end - 1] for end in ends}
+        records = [Item({"key": "ada", "value": str(values[end])}, str(IDS[end - 1]), writer="") for end in ends]
+        return Traces(empty.inputs, empty.dump | {"topic:sums": records}, {})
+
+    second = Control(flushed(8), [CONSUMER], stages=[Stage(CONSUMER, flushed(), flushed(8))])
+    assert bool(learn(Control(flushed(1, 3, 8), [CONSUMER]), second, Demands()).states) == is_sum
+
+
 def test_a_batch_counts_each_of_its_inputs() -> None:
     [pipeline] = compared({"file:a": [IDS]}, {"file:a": [IDS[1:2], [*IDS[2:], IDS[2]]]}).pipelines(str)
     assert [len(pipeline.outputs.get(str(number), ())) for number in IDS[:3]] == [0, 1, 2]
