@@ -1,7 +1,8 @@
 """Tells when a service has given up on a dependency that refuses its calls.
 
 A driver repeats a refused call by itself. The service's own error handling has run only once its process exits, or it
-goes on to later input. Each of its consumers that has input must go on, because some may not need the dependency.
+goes on to later input. Each partition that has input must go on, because some workers may not need the dependency. One
+that had been held up for long stands for its whole topic.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -33,8 +34,11 @@ class Blockade:
         self._committed: dict[tuple[str, str], int] = {}
         #: By partition, the offset of the last write.
         self._written: dict[str, int] = {}
-        #: The group and the topic of each consumer that has gone on.
+        #: By group and partition, since when input has waited without any progress.
+        self._waiting_since_us: dict[tuple[str, str], int] = {}
+        #: Each group with the partitions in which it has gone on, and with the topics in which it did after a wait.
         self._gone_on: set[tuple[str, str]] = set()
+        self._released: set[tuple[str, str]] = set()
 
     def feed(self, event: Event) -> None:
         """Take the next event of the history."""
@@ -46,11 +50,23 @@ class Blockade:
                 self._later_input.setdefault(event.key, event.base_offset)
         elif isinstance(event, AppCommit) and event.type == OK and event.instance in self._instances:
             for key, offset in event.offsets.items():
-                # Auto-commit soon passes the refused record while the driver still retries. More needs another poll.
-                is_late_step = self.is_long(event.time_us) and offset > self._committed.get((event.key, key), 0)
-                if is_late_step or offset > self._later_input.get(key, offset):
-                    self._gone_on.add((event.key, topic_of(key)))
-                self._committed[event.key, key] = offset
+                self._take_commit(event.key, key, offset, event.time_us)
+        else:
+            return
+        for place in self._behind() if self.refused else ():
+            self._waiting_since_us.setdefault(place, event.time_us)
+
+    def _take_commit(self, group: str, key: str, offset: int, now_us: int) -> None:
+        has_moved = offset > self._committed.get((group, key), 0)
+        # Auto-commit soon passes the refused record while the driver still retries. More needs another poll.
+        if (has_moved and self.is_long(now_us)) or offset > self._later_input.get(key, offset):
+            self._gone_on.add((group, key))
+        if has_moved and now_us > self._waiting_since_us.pop((group, key), now_us) + SHORT_REFUSAL_US:
+            self._released.add((group, topic_of(key)))
+        self._committed[group, key] = offset
+
+    def _behind(self) -> list[tuple[str, str]]:
+        return [place for place, offset in self._committed.items() if offset <= self._written.get(place[1], -1)]
 
     def is_long(self, now_us: int) -> bool:
         """Return whether the refusal has outlasted the retries of common drivers."""
@@ -60,11 +76,7 @@ class Blockade:
         """Return whether more refusals would show nothing new. `exits` has [instance, event index] pairs."""
         if not self.refused:
             return False
-        behind = {
-            (group, topic_of(key))
-            for (group, key), offset in self._committed.items()
-            if offset <= self._written.get(key, -1)
-        }
+        behind = {(group, key) for group, key in self._behind() if (group, topic_of(key)) not in self._released}
         return bool(self._gone_on and behind <= self._gone_on) or any(
             instance in self._instances and index > self.refused[0].index for instance, index in exits
         )

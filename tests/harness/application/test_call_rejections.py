@@ -87,3 +87,16 @@ def test_another_group_of_the_service_does_not_end_a_refusal(committed: int, has
     for event in run.commit(committed).recorder.events:
         blockade.feed(event)
     assert blockade.has_given_up([]) == has_given_up
+
+
+@pytest.mark.parametrize(("waited_s", "has_given_up"), [(34, False), (36, True)])
+def test_another_partition_ends_a_refusal_only_if_it_was_held_up_too(waited_s: int, has_given_up: bool) -> None:
+    run, blockade = Run().produce("ab", to="in-0").produce("cd", to="in-1"), Blockade([0])
+    run.ask("app-commit", "shop", offsets={"in-0": 0, "in-1": 0}, producer=None)
+    call = {"instance": 0, "connection": 1, "cut": True}
+    run.recorder.observe(run.now_us, DependencyCall.F, HOST, "db", call, None, None)
+    run.produce("e", to="in-1").now_us += waited_s * 1_000_000
+    run.ask("app-commit", "shop", offsets={"in-1": 3}, producer=None)
+    for event in run.recorder.events:
+        blockade.feed(event)
+    assert blockade.has_given_up([]) == has_given_up
