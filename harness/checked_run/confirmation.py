@@ -91,13 +91,20 @@ def _baselines(spec: RunSpec) -> Iterator[RunSpec]:
 
 
 def _is_faster(baseline: RunSpec, findings: Sequence[Violation], check: Callable[[RunSpec], Sequence[Result]]) -> bool:
-    """Return whether the baseline meets one of these deadlines under each timing."""
-    own = {(finding.rule, finding.key) for finding in findings}
+    """Return whether the baseline meets one of these deadlines under each timing.
+
+    The misses are counted, so that one of the baseline does not excuse several of the change.
+    """
+    own, usual = _misses(findings), _misses([])
     for timing in range(TIMINGS):
-        own -= {(one.rule, one.key) for one in _only_overdue(check(replace(baseline, seed=baseline.seed + timing)))}
-        if not own:
+        usual |= _misses(_only_overdue(check(replace(baseline, seed=baseline.seed + timing))))
+        if own <= usual:
             return False
     return True
+
+
+def _misses(findings: Sequence[Violation]) -> Counter[tuple[str, str | None]]:
+    return Counter((finding.rule, finding.key) for finding in findings)
 
 
 # --- the experiments --------------------------------------------------------------------------------------------------

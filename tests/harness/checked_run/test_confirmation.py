@@ -7,7 +7,7 @@ from copy_mistakes.scenarios import fault
 from source_edits import Edit, returns
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import SpecRun, run, run_alone
 from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import store_run
@@ -143,3 +143,16 @@ def test_a_change_may_be_only_as_slow_as_its_baseline(tmp_path) -> None:
     assert broken(run(spec)) == {ISR}
     with expands_isr_from(12 * SECOND).applied():
         assert slow(run(spec)) == {ISR}
+
+
+def test_one_missed_deadline_of_the_baseline_does_not_excuse_a_second_of_the_change(tmp_path) -> None:
+    (plugin := tmp_path / "late.py").write_text(
+        "from fencepost.plugin import Partition\n\n"
+        "class Late(Partition):\n"
+        "    def maybe_expand_isr(self, replica):\n"
+        "        if not 14_000_000 < self._node.now_us < 24_000_000:\n"
+        "            super().maybe_expand_isr(replica)\n"
+    )
+    spec = spec_of(_RESTART, fault("shutdown", 3, 14 * SECOND, 300_000), seconds=26, plugins=[plugin])
+    with expands_isr_from(12 * SECOND).applied():
+        assert broken(run_alone(spec)) == {ISR}
