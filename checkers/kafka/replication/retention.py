@@ -134,6 +134,8 @@ class Retention(BaseChecker):
             self._report(ONLY_EXPIRED, event, "the cluster has no tiered storage")
         elif event.why == "pruning" and not self._is_pruned(event):
             self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log, below what it still needs")
+        elif event.why not in ("request", "remote", "pruning"):
+            self._report(ONLY_EXPIRED, event, f"its reason ({event.why}) permits no deletion")
 
     def _is_pruned(self, event: ev.LogStart) -> bool:
         """Whether the share coordinator has announced that it no longer needs the deleted records.
@@ -150,7 +152,7 @@ class Retention(BaseChecker):
 
     def _is_requested(self, event: ev.LogStart, high_watermark: int) -> bool:
         operations = self.state.timeline.all(ev.DeleteRecords, key=event.key)
-        if not operations and not self.header.has_final_reads:
+        if not operations and not (self.header.scheduled_operations or self.header.has_final_reads):
             return True  # A real client's DeleteRecords is not in the history.
         fitting = [
             operation

@@ -62,6 +62,7 @@ def rules(history: PartitionHistory) -> list[str]:
         ({"retention_bytes": "193"}, {"why": "size"}, [EXPIRED]),
         ({}, {"why": "request", "age_us": 0, "log_start_offset": 4}, []),
         ({}, {"why": "request", "log_start_offset": 5, "high_watermark": 6}, [EXPIRED]),
+        ({}, {"why": "disk-pressure"}, [EXPIRED]),
         ({}, {"end_offset": 3}, [REUSED]),
     ],
 )
@@ -154,3 +155,9 @@ def test_a_follower_that_never_begins_again_is_found(monkeypatch: pytest.MonkeyP
 @pytest.mark.soak
 def test_clean_seeds_break_no_rule() -> None:
     assert not first_violations(4)
+
+
+def test_a_workload_without_final_reads_must_have_requested_a_deletion_too() -> None:
+    history = deletes(committed(), why="request")
+    history.header.scheduled_operations = 2
+    assert rules(history) == [EXPIRED]
