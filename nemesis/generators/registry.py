@@ -164,6 +164,8 @@ FIRST_START = Entry(
 FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
 #: The same for the quorum's first steps in a migration. They come only once, so random times seldom meet them.
 FIRST_TAKEOVER, FIRST_TAKEOVER_ONE_IN = Entry("first-takeover", 1, mix((lose_acknowledgements, 2), (contest, 1))), 2
+#: The other general seeds of a migration have this one.
+STALLED_TAKEOVER = Entry("stalled-takeover", 1, returns.stalled_takeover)
 #: In this share of the general seeds, connections break as some of the nodes that were hit return.
 BROKEN_RETURNS_PERCENT = 66
 #: One in this many seeds loses a node permanently. A migration needs every node.

@@ -18,7 +18,7 @@ from fencepost.nemesis.generators.steps.choices import (
     stop_of,
 )
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
-from fencepost.nemesis.sequences.kraft import hit_by
+from fencepost.nemesis.sequences.kraft import HERE, hit_by
 
 
 def overtaken_follower(context: Context) -> list[Fault]:
@@ -44,6 +44,15 @@ def slow_return(context: Context) -> list[Fault]:
     slow = fault_of(context, "slow", at(context, FAULT_ENDED), hit_by(str(away.name)), 2 * context.timeout_us)
     latency_us = rng.between(context.timeout_us // 64, context.timeout_us // 16)
     return [away, replace(slow, others=group.upstream, direction="in", latency_us=latency_us)]
+
+
+def stalled_takeover(context: Context) -> list[Fault]:
+    """Cut a migration's controller off from ZooKeeper after its copy. The brokers go on without knowing of it."""
+    # Clients change the metadata only now and then, so the cut is long.
+    rng, span_us = context.rng, context.timing.end_us - context.timing.begin_us
+    step = at(context, "migration.sync-kraft-to-zk")
+    cut = fault_of(context, "cut-roles", step, HERE, rng.between(span_us // 4, span_us // 2))
+    return [replace(cut, others="zookeepers", direction=None)]
 
 
 def unclean_after_clean(context: Context) -> list[Fault]:

@@ -347,8 +347,9 @@ def _generate_general(swarm: Swarm, may_hit_start: bool) -> list[Fault]:
     rng, timing = swarm.rng, swarm.timing
     is_hit_early = may_hit_start and not timing.is_migration and rng.chance(1, registry.FIRST_START_ONE_IN[timing.side])
     faults, from_us = swarm.narrowed().at_first_start() if is_hit_early else ([], 0)
-    if may_hit_start and timing.is_migration and rng.chance(1, registry.FIRST_TAKEOVER_ONE_IN):
-        takeover = replace(swarm, entries=[(registry.FIRST_TAKEOVER, 1)], groups=[(migration, 1)])
+    if may_hit_start and timing.is_migration:
+        entry = registry.FIRST_TAKEOVER if rng.chance(1, registry.FIRST_TAKEOVER_ONE_IN) else registry.STALLED_TAKEOVER
+        takeover = replace(swarm, entries=[(entry, 1)], groups=[(migration, 1)])
         faults += takeover.episode(timing.begin_us)[0]
     series = rng.weighted(((0, 1), (1, 3), (2, 5)))
     for _ in range(series):
