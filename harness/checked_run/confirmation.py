@@ -19,6 +19,7 @@ from fencepost.harness.checked_run.plugin_checks import difference_from, quietly
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.execution.prolonged import ProlongedExecution
+from fencepost.harness.simulation.plugins.contents import is_model_monkeypatched
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
@@ -50,6 +51,8 @@ def cleared_as_slow(
     moments = [list(group) for _, group in groupby(sorted(findings, key=_moment), _moment)]
     if not spec.excuses or not 0 < len(moments) <= _MAX_EXPERIMENTS:
         return {}
+    if is_model_monkeypatched():
+        return {}  # That change has no baseline, so it may be a regression.
     cleared: Cleared = {}
     with quietly():
         if spec.bugs and difference_from(replace(spec, bugs=()), events) is not None:

@@ -34,7 +34,9 @@ class RestartedLeaders:
     def _write(self, states: dict[TopicPartition, LeaderAndIsr | None]) -> None:
         updates = {}
         for partition, state in states.items():
-            if state is not None and self.has_restarted(state.leader, partition):
+            if state is None or state.controller_epoch > self._context.epoch:
+                continue
+            if self.has_restarted(state.leader, partition):
                 others = tuple(member for member in state.isr if not self.has_restarted(member, partition))
                 if any(map(self._context.is_live, others)):
                     updates[partition] = state.with_leader(NO_LEADER, others)  # The failover then elects one.

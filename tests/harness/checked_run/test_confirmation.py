@@ -7,6 +7,7 @@ from copy_mistakes.scenarios import fault
 from source_edits import Edit, returns
 
 from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.harness.checked_run import confirmation
 from fencepost.harness.checked_run.run import SpecRun, run, run_alone
 from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.result import RunResult
@@ -22,6 +23,12 @@ _TOPIC = {"f": "create-topic", "key": "orders", "partitions": -1, "replication_f
 _WRITE = {"f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1, "idempotent": False}
 _RESTART = fault("shutdown", 3, 2 * SECOND, 300_000)
 ISR = "IsrBoundedTime"
+
+
+@pytest.fixture(autouse=True)
+def edits_are_the_model(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The edits here stand for a model that is slow by itself."""
+    monkeypatch.setattr(confirmation, "is_model_monkeypatched", lambda: False)
 
 
 def spec_of(*faults: dict, operation: dict = _WRITE, seconds: int = 4, **fields: object) -> RunSpec:
@@ -123,6 +130,13 @@ def test_all_ways_to_a_verdict_agree_and_strict_allows_no_more_time(tmp_path) ->
     assert recheck(store_run(result, tmp_path)).report.verdict == "valid"
     for change in (Header(slow=[]), Header(excuses=False)):
         assert any(one.violations for one in run_checkers(result.header.updated(change), result.events))
+
+
+def test_a_monkeypatch_that_only_delays_is_a_regression(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.undo()
+    with expands_isr_from(12 * SECOND).applied():
+        assert broken(run(spec_of(_RESTART, seconds=14))) == {ISR}
+    assert not confirmation.is_model_monkeypatched()
 
 
 def test_a_slow_repair_beside_another_violation_stays_one() -> None:

@@ -56,13 +56,13 @@ def _image(component: str, mistake: Mistake, node: Any) -> None:
 
 
 def _snapshot(mistake: Mistake, node: Any) -> None:
-    def add(original, store, snapshot):
+    def add(original, store, snapshot, *digest):
         if store is node.raft.log.snapshots and not mistake.is_made:
             if mistake.kind == VOTERS:
                 snapshot = replace(snapshot, voters=mistake.in_voters(snapshot.voters))
             else:
                 snapshot = replace(snapshot, entries=mistake.in_entries(snapshot.entries).entries())
-        original(store, snapshot)
+        original(store, snapshot, *digest)
 
     mistake.wrap(SnapshotStore, "add", add)
 
