@@ -156,7 +156,9 @@ def _await_answers(copy: ProlongedExecution, findings: Sequence[Violation]) -> I
             first = len(events)
             copy.repeat([request])
             copy.wait(timeout_us + _STEP_US)
-            answer = _answer_to(events[request], events[first:])
+            answer = _answer_to(
+                events[request], [one for one in events[first:] if copy.is_repetition(one.index, request)]
+            )
             if answer is not None and _is_true(copy, answer):
                 if not any(isinstance(event, _Intervention) for event in events[frozen_at : answer.index]):
                     yield finding.overdue_id, f"Sent again, the request was answered at {seconds(answer.time_us)}"
@@ -166,7 +168,7 @@ def _await_answers(copy: ProlongedExecution, findings: Sequence[Violation]) -> I
 def _answer_to(request: Event, later: Sequence[Event]) -> Event | None:
     """Return the completion of the request's repetition, if that is a whole success or states a fact."""
     invoked = set[int | None]()
-    for event in (one for one in later if (one.f, one.key) == (request.f, request.key)):
+    for event in (one for one in later if one.key == request.key):
         if event.type == INVOKE:
             invoked.add(event.process)
         elif event.process in invoked:

@@ -62,7 +62,7 @@ def _java() -> str:
     home = os.environ.get("JAVA_HOME")
     found = (home and shutil.which("java", path=f"{home}/bin")) or shutil.which("java")
     if not found:
-        raise InputError("java was not found; install a Java runtime (17 or newer for Kafka 4), or set JAVA_HOME")
+        raise InputError("java was not found; install a JDK (17 or newer for Kafka 4), or set JAVA_HOME")
     return found
 
 

@@ -119,6 +119,7 @@ class OffsetFetch(KeyedOperation, key="group"):
     partitions: Sequence[str] = SOME
     require_stable: bool = True
     offsets: Mapping[str, int] = SOME
+    leader_epochs: Mapping[str, int] | None = None
     zxids: Mapping[str, int] | None = None
     stores: Mapping[str, Mapping[str, int]] | None = None
     coordinator_epoch: Epoch = -1

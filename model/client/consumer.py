@@ -434,7 +434,10 @@ class Consumer:
         client.coordinators.note_answer(operation.data.group, coordinator, error)
         if response is not None and error is None:
             offsets = {partition_name(tp): offset for tp, offset in response.offsets}
-            client.complete(operation, OK, {"offsets": offsets}, coordinator_epoch=response.coordinator_epoch)
+            fetched = zip(response.offsets, response.leader_epochs, strict=False)
+            epochs = {partition_name(tp): epoch for (tp, _), epoch in fetched if epoch >= 0}
+            value = {"offsets": offsets, "leader_epochs": epochs}
+            client.complete(operation, OK, value, coordinator_epoch=response.coordinator_epoch)
         elif error in AUTHORISATION_FAILED:
             client.complete(operation, FAIL, None, error)
         else:

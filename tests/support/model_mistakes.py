@@ -216,6 +216,7 @@ MISTAKES = [
     Mistake("OffsetStoresAgree", "DUAL-COMMIT"),
     Mistake("DeletedOffsetStaysDeleted", Edit(f"{_OFFSETS}.append_tombstones", "not write.refused", "False")),
     Mistake("CommitAppendedAsSent", Edit(f"{_OFFSETS}._append_commit", "if not records", "if records")),
+    Mistake("OffsetKeepsLeaderEpoch", Edit(f"{_OFFSETS}.handle_offset_fetch", "value.leader_epoch", "-1")),
     # --- metadata consistency ---
     Mistake(
         "StateMachineDeterminism MetadataMatchesRecords",

@@ -39,6 +39,12 @@ AS_SENT = Rule(
     layer=Layer.COORDINATORS,
     refutes=(ClaimKind.EPOCH_FENCING,),
 )
+WITH_EPOCH = Rule(
+    "OffsetKeepsLeaderEpoch",
+    "A fetched offset has the leader epoch with which it was committed.",
+    "KIP-320",
+    layer=Layer.COORDINATORS,
+)
 RETAINED = Rule(
     "OffsetKeptForRetention",
     "An offset expires only after its whole retention.",
@@ -66,7 +72,7 @@ class CommitRequests(ExchangeChecker):
 
     name = "commit-requests"
     claim = ClaimKind.COMMITTED_OFFSETS
-    rules = (AS_SENT, RETAINED)
+    rules = (AS_SENT, WITH_EPOCH, RETAINED)
     due = MappingProxyType({AS_SENT: ev.CommitOffsets | ev.AppCommit, RETAINED: ev.OffsetExpired})
     needs = frozenset({ev.GroupRequest.F, ev.OffsetCommitAccepted.F})
 
@@ -139,6 +145,26 @@ class CommitRequests(ExchangeChecker):
                 self._requested[append.index].remove(request.index)
                 if self.header.is_witnessed and not self._requested[append.index]:
                     self.report_coordinator(AS_SENT, f"refused {_words(append)}, but had appended it", response, append)
+
+    @handles(OK)
+    def _check_leader_epochs(self, fetch: ev.OffsetFetch) -> None:
+        """Other rules report an offset that nobody has committed. Only simulated clients record the epochs."""
+        if fetch.leader_epochs is None:
+            return
+        for name, offset in fetch.offsets.items():
+            commits = [
+                one.event for one in self._commits.get((fetch.key, name), ()) if one.event.offsets[name] == offset
+            ]
+            if offset < 0 or not commits:
+                continue
+            self.compared(WITH_EPOCH)
+            epoch, stored = fetch.leader_epochs.get(name, -1), [one.attached.get(name, (-1,))[0] for one in commits]
+            if epoch not in stored:
+                message = (
+                    f"At {seconds(fetch.time_us)} group {fetch.key} fetched its offset {offset} of {name} with the "
+                    f"leader epoch {epoch}, but had committed it with {stored[-1]}"
+                )
+                self.report(WITH_EPOCH, message, fetch, against=commits[-1])
 
     # --- expiry ---------------------------------------------------------------------------------------------------
 

@@ -45,6 +45,11 @@ class ProlongedExecution(Execution):
             if (operation := self._operations.get(index)) is not None:
                 self.cluster.clients[operation.client].do(operation | Op(at_us=self.cluster.now_us))
 
+    def is_repetition(self, event: int, original: int) -> bool:
+        """Return whether two events are of the same operation of the same client, apart from its time."""
+        again, first = (self._operations.get(index) for index in (event, original))
+        return again is not None and first is not None and again | Op(at_us=first.at_us) == first
+
     def end(self) -> None:
         """Record the final state."""
         with self._running_plugins():
