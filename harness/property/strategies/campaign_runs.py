@@ -51,7 +51,7 @@ class CampaignRun:
         bound = [
             (fault.kind, fault.draws)
             for fault in self.faults
-            if fault.kind not in kinds or fault.replicas or fault.remains
+            if fault.kind not in kinds or fault.replicas or fault.remains or _names_node(fault)
         ]
         return without_dangling(fault for fault in faults if (fault.kind, fault.draws) not in bound)
 
@@ -75,6 +75,13 @@ class CampaignRun:
                 yield plain | membership(plain.client) | Op(asked=False)
             elif operation.f == "commit-offsets":
                 yield plain | membership(plain.client)
+
+
+def _names_node(fault: Fault) -> bool:
+    """Return whether a fault has a node's id, as those of a seed's theme do. Another cluster may lack that node."""
+    triggers = fault.triggers.values()
+    targets = (fault.target, fault.other or {}, *(trigger.on or {} for trigger in triggers))
+    return any("id" in target for target in targets) or any(trigger.peers for trigger in triggers)
 
 
 @lru_cache(maxsize=4)
