@@ -187,9 +187,8 @@ def with_writable_topics(spec: RunSpec, described: Sequence[DescribedTopic]) -> 
     procedure, kafka = spec.procedure, config_of(spec).kafka
     if procedure is None:
         raise InputError("--must-stay-writable: use it with a --schedule that has steps")
-    written = [
-        operation.key for operation in (spec.operations if spec.workload else ()) if operation.f == "create-topic"
-    ]
+    operations = spec.operations if spec.workload else ()
+    written = [operation.key for operation in operations if operation.f == "create-topic"]
     written += [str(step.request["topic"]) for step in procedure.steps if step.action is Action.CREATE_TOPIC]
     minimums = {step.settings[MIN_ISR] or 1 for step in procedure.steps if MIN_ISR in step.settings}
     stricter = [

@@ -53,8 +53,9 @@ class Blockade:
                 self._take_commit(event.key, key, offset, event.time_us)
         else:
             return
-        for place in self._behind() if self.refused else ():
-            self._waiting_since_us.setdefault(place, event.time_us)
+        if self.refused:
+            for place in self._behind():
+                self._waiting_since_us.setdefault(place, event.time_us)
 
     def _take_commit(self, group: str, key: str, offset: int, now_us: int) -> None:
         has_moved = offset > self._committed.get((group, key), 0)

@@ -9,7 +9,7 @@ from command_line import Command, in_process
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.checked_run.run import run, run_alone
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
@@ -87,7 +87,7 @@ def test_accepted_flaws_are_tried_alone_only_beside_others_and_with_the_same_set
     monkeypatch: pytest.MonkeyPatch, name: str, alone: list[tuple[str, ...]]
 ) -> None:
     reruns = []
-    monkeypatch.setattr(acceptance, "run", lambda spec, **more: reruns.append(spec) or run(spec, **more))
+    monkeypatch.setattr(acceptance, "run_alone", lambda spec: reruns.append(spec) or run_alone(spec))
     assert is_accepted(spec := flawed("REASSIGNMENT-STUCK"), name)
     assert [one.flaws for one in reruns if "REASSIGNMENT-STUCK" in one.flaws] == alone
     assert all(one.properties == spec.properties for one in reruns)
@@ -140,7 +140,7 @@ def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, accepted: tuple[str, ...], traced: list[bool]
 ) -> None:
     reruns = []
-    monkeypatch.setattr(attribution, "run", lambda spec, **more: reruns.append(spec.seed) or run(spec, **more))
+    monkeypatch.setattr(attribution, "run_alone", lambda spec: reruns.append(spec.seed) or run_alone(spec))
     subject = SimulatedSeeds(flawed("REASSIGNMENT-STUCK"))
     campaign = Campaign(CampaignConfig(subject, 0, 4, 1, tmp_path, accepted=accepted))
     for seed in range(4):
