@@ -27,7 +27,7 @@ def test_about_two_in_five_generated_kraft_clusters_have_transactions():
     def share(**fields) -> int:
         return sum(uses_transactions(RunSpec(seed, **fields)) for seed in range(500))
 
-    # The themes of producers and consumers decide for their own seeds.
+    # Seeds with the producer's theme come on top of two in five, or one in five.
     assert share(draws_cluster=True) == 217
     assert share(draws_cluster=True, mode="zk") == 123
     assert share() == share(draws_cluster=True, workload_kind="plain") == 0
