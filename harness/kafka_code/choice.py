@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Self
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 from fencepost.histories.values import LIST_OF_TEXTS, OBJECT, TEXT, FieldReader, or_null
 
 
@@ -120,7 +121,7 @@ class KafkaCode:
 
 def kafka_code_in(header: Mapping[str, Any]) -> KafkaCode | None:
     """Return the code that a history's header names. Raises InputError."""
-    return KafkaCode.from_data(header.get("kafka_code"), "the stored run")
+    return KafkaCode.from_data(Header.of(header).kafka_code, "the stored run")
 
 
 def other_build(stored: KafkaCode | None, given: KafkaCode | None) -> list[str]:

@@ -1,11 +1,14 @@
 """A repetition of a run that stops at some moment, and then only waits: no fault or operation begins, and none ends."""
 
 from collections.abc import Iterable
+from typing import Any
 
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.workload import Op
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.kernel.scheduler import cancel
 
 
 class ProlongedExecution(Execution):
@@ -18,6 +21,11 @@ class ProlongedExecution(Execution):
         self._operations: dict[int, Op] = {}
         self.recorder.subscribe(self._note_operation)
 
+    def _new_cluster(self, *arguments: Any, **named: Any) -> SimulatedCluster:
+        cluster = super()._new_cluster(*arguments, **named)
+        cluster.kept_timers = []
+        return cluster
+
     def _note_operation(self, event: Event) -> None:
         if event.process is None:
             return
@@ -29,8 +37,11 @@ class ProlongedExecution(Execution):
             self._operations[event.index] = operation
 
     def freeze(self) -> None:
-        """Keep the faults as they are, and drop the operations that have not begun."""
+        """Keep the faults and the operator as they are, and drop the operations that have not begun."""
         self.injector.is_frozen = True
+        if not self.finished:  # At the end, only the operator has timers, and a migration needs them to finish.
+            for timer in self.cluster.kept_timers or ():
+                cancel(timer)
         for client in self.cluster.clients:
             client.reload([])
 

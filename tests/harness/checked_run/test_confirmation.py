@@ -69,6 +69,14 @@ def test_a_later_fault_that_frees_a_stuck_partition_does_not_clear_it() -> None:
         assert broken(run(spec_of(_RESTART, fault("shutdown", 1, 10 * SECOND, 300_000), seconds=12))) == {ISR}
 
 
+def test_a_later_step_of_an_active_fault_does_not_clear_it_either() -> None:
+    """Near its end, this fault shuts the broker down, which moves the leadership."""
+    failure = fault("log-directory-failure", 1, 2 * SECOND, 12 * SECOND) | {"partition": "orders-0"}
+    apart = {"fencepost.log.directories": "2", "fencepost.metadata.log.directory": "-1"}
+    with returns("broker.lifecycle:BrokerLifecycle.report_offline", None).applied():
+        assert broken(run(spec_of(failure, seconds=15, properties=apart))) == {"LeaderBoundedTime"}
+
+
 @pytest.mark.parametrize(("periods", "is_cleared"), [(9.5, True), (10.5, False)])
 def test_the_recovery_gets_ten_periods(periods: float, is_cleared: bool) -> None:
     spec = spec_of(operation={"f": "reassign", "key": "orders-0", "replicas": [1, 2]})

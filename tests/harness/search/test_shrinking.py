@@ -251,7 +251,7 @@ def test_an_interrupt_keeps_the_smallest_found_so_far(failing, tmp_path, capsys)
 def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, tmp_path, monkeypatch):
     asked = []
 
-    def interrupted_at_first(run_directory, *_):
+    def interrupted_at_first(run_directory, *_, **__):
         asked.append(run_directory.name)
         if len(asked) == 1:
             raise KeyboardInterrupt

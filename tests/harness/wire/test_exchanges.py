@@ -30,7 +30,9 @@ def test_the_responses_are_those_of_kafka(name: str, mode: str) -> None:
 @pytest.mark.parametrize("exchange", settings.EXCHANGES)
 @pytest.mark.parametrize(("version", "mode"), settings.STORED)
 def test_settings_are_those_of_the_release(exchange: Callable[[Peer], None], version: str, mode: str) -> None:
-    peer = SimulatedPeer(exchange.__name__, mode, version=version, more=settings.PROPERTIES)
+    # The real broker was formatted without eligible leader replicas, and so has stored no default minimum.
+    properties = settings.PROPERTIES | {"eligible.leader.replicas.enable": "false"}
+    peer = SimulatedPeer(exchange.__name__, mode, version=version, more=properties)
     exchange(peer)
     assert peer.lines == stored_lines(peer.name, settings.STORED[version, mode])
     assert_valid(peer.cluster.execution)
