@@ -49,7 +49,7 @@ REPLACED_LEADER = Reason(
 )
 RETRY_DUPLICATE = Reason(
     "duplicate-without-idempotence",
-    "a producer retried without idempotence",
+    "retries without idempotence wrote duplicates",
     "A producer without idempotence sent a batch again.",
     is_by_design=True,
 )
