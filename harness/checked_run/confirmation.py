@@ -96,7 +96,7 @@ def _baselines(spec: RunSpec) -> Iterator[RunSpec]:
 def _is_faster(baseline: RunSpec, findings: Sequence[Violation], check: Callable[[RunSpec], Sequence[Result]]) -> bool:
     """Return whether the baseline meets one of these deadlines under each timing.
 
-    The misses are counted, so that one of the baseline does not excuse several of the change.
+    The misses are counted, so that one of the baseline does not hide several of the change.
     """
     own, usual = _misses(findings), _misses([])
     for timing in range(TIMINGS):
@@ -197,7 +197,7 @@ def _await_recovery(copy: ProlongedExecution, before: Sequence[Result], findings
     remaining = (one for result in after for one in result.violations)
     if any(one.overdue is None or one.overdue_id not in earlier for one in remaining):
         return {}
-    # A check that has disappeared, or has found an excuse, has observed no recovery.
+    # A check that has disappeared, or whose finding is tolerated, has observed no recovery.
     (made_before, evaded_before), (made, evaded) = _checks(before, rules), _checks(after, rules)
     if made_before - made or evaded - evaded_before or any(result.crashed for result in after):
         return {}

@@ -2,6 +2,9 @@
 
 Such a leader may have lost the end of its log. If it resumed its epoch, its followers would not truncate, and the
 replicas would differ for good. A new controller recognises it by a registration that is newer than the partition state.
+
+It misses a leader whose state the former controller wrote after the new registration, and a follower that restarted
+alone. If no other member of the ISR is live, the leader stays, in a new epoch, and its lost records stay lost.
 """
 
 from fencepost.model.metadata.records import NO_LEADER
@@ -13,7 +16,7 @@ from fencepost.model.zk_controller.parts import ControllerParts
 
 
 class RestartedLeaders:
-    """A step of one failover, before any broker is told its role."""
+    """A step of one failover, before any broker receives its role."""
 
     def __init__(self, parts: ControllerParts) -> None:
         self._zk, self._context = parts.zk, parts.context
