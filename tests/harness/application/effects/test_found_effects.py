@@ -440,6 +440,13 @@ def test_init_states_only_the_effects_that_it_is_sure_of(
     assert fencepost("exec", "--duration=2s")[0] == (1 if code else 0)
 
 
+@pytest.mark.slow
+def test_init_states_no_number_of_outputs_for_a_program_with_a_changelog(fencepost: Command) -> None:
+    exit_code, out, text = initialised(fencepost, "late", f"{SEND}; send('counts-changelog', id)")
+    assert (exit_code, 'effects."topic:out" = "required"' in text.splitlines()) == (0, True), out + text
+    assert STATED not in text
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize(("work", "code", "words"), [(ROW, 0, "several replicas"), ("pass", 2, "within 30 s")])
 def test_init_asks_about_a_consumer_without_a_group(fencepost: Command, work: str, code: int, words: str) -> None:
