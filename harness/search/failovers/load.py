@@ -14,7 +14,7 @@ from fencepost.harness.simulation.spec.spec import (
     config_of,
 )
 from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, TOPICS
 from fencepost.harness.simulation.workload.clients import (
     EVERYTHING,
     GROUPS,
@@ -30,7 +30,8 @@ from fencepost.harness.simulation.workload.groups import brief_rebalance
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 
-TOPIC, GROUP, _PASSING_TOPIC = TOPICS[0], GROUPS[0], "temporary-a"
+TOPIC, GROUP = TOPICS[0], GROUPS[0]
+_PASSING_TOPIC, _UNREPLICATED_TOPIC = EXTRA_TOPICS[0], "unreplicated"
 #: The clients after the deleter are the contending administrators.
 _CONSUMERS, _WRITER, _DELETER, CLIENTS = (0, 1), 2, 3, 6
 #: Each client begins so many operations in a broker's session.
@@ -89,7 +90,7 @@ class Load:
         """Return the whole workload for a failover that begins at this time. The clients work until `until_us`."""
         moments_us = range(failover_us, until_us, self._times.session_us)
         load = [*self._preparations(), *self._routine(until_us), *self._deletions(moments_us)]
-        load += [*self._contention(moments_us), *self._rebalances(moments_us)]
+        load += [*self._contention(moments_us), *self._rebalances(moments_us), *self._unhindered_deletion(failover_us)]
         load = [*(one for one in load if one.at_us < until_us), *self._closing_tests()]
         return suited_to_settings(with_final_reads(load, CLIENTS, self._phases), self._spec, self._config)
 
@@ -125,6 +126,16 @@ class Load:
             for later_us in (at_us + moments_us.step // 8, at_us + moments_us.step):
                 yield self._passing_topic() | Op(at_us=later_us)
                 yield one_write(later_us + self._times.brief_us, _DELETER, _PASSING_TOPIC, 0) | Op(asked=False)
+
+    def _unhindered_deletion(self, failover_us: int) -> Iterator[Op]:
+        """Delete an empty topic with one replica. On ZooKeeper, no other deletion ends while a broker is away."""
+        if self._is_described:
+            return
+        topic = new_topic(_UNREPLICATED_TOPIC, 1, 1, {}) | Op(assignments=[[self._spec.shape.broker_ids()[-1]]])
+        yield topic | Op(at_us=self._times.begin_us // 4, client=_WRITER, retry=True)
+        # By then the controller has given up a broker that failed as the failover began.
+        at_us = failover_us + (self._times.session_us + self._times.long_us) // 2
+        yield Op("delete-topic", at_us=at_us, client=CLIENTS - 1, key=_UNREPLICATED_TOPIC)
 
     def _contention(self, moments_us: range) -> Iterator[Op]:
         spec, first = self._spec, _DELETER + 1

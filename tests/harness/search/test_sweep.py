@@ -108,6 +108,15 @@ def test_a_failover_on_zookeeper_has_a_step_for_each_operation_and_meets_busy_cl
     assert any(one.restart == "leave" or one.f == "unsubscribe" for one in during)
 
 
+@pytest.mark.slow
+def test_a_broker_that_is_away_during_a_failover_can_miss_a_whole_deletion(monkeypatch, tmp_path):
+    monkeypatch.setattr(subject, "FAILOVERS", {"zk": FAILOVERS["zk"][:2]})
+    sweep = FailoverSweep(replace(DEFAULT, mode="zk", bugs=("ZK-MISSED-DELETION",)), "isolate")
+    config = CampaignConfig(sweep, 0, 0, 1, tmp_path, search_only=True)
+    outcomes = (case.perform(config.store_policy) for case in islice(sweep.runnable(config), 100))
+    assert "MetadataMatchesRecords" in (violation.rule for outcome in outcomes for violation in outcome.violations)
+
+
 @pytest.mark.parametrize(
     ("path", "kind"),
     [
