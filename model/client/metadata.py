@@ -1,7 +1,8 @@
 """A client's metadata cache (org.apache.kafka.clients.Metadata).
 
 Brokers answer from images that may be stale. As in Kafka, the client ignores a partition's leader if it has seen a
-higher leader epoch for the same topic id. It accepts everything else.
+higher leader epoch for the same topic id. It also ignores a response without brokers, which a ZooKeeper-mode broker
+gives until it hears from the controller (NetworkClient.handleSuccessfulResponse). It accepts everything else.
 
 Not modelled: racks and replicas. Kafka's clients always choose among the brokers of their last metadata. These use
 their bootstrap list, which has all brokers, unless a broker keeps refusing them a producer id.
@@ -42,6 +43,8 @@ class Metadata:
 
     def update(self, response: MetadataResponse, now_us: int) -> None:
         """Update the cache from a response that lists all topics."""
+        if not response.brokers:
+            return
         self._updated_us, self.brokers = now_us, response.brokers
         last = self._topics
         if response.topics == last:

@@ -111,9 +111,8 @@ class ToldAssignments(BaseChecker):
             self._check(group, response, heal)
         if request.api == "sync" and response.error is None:
             group.shares[request.member] = response.assignment or ()
-            group.assigned = [
-                partition for share in request.assignment.values() for partition in share
-            ] or group.assigned
+            if request.assignment:  # Only the leader's request has one.
+                group.assigned = [partition for share in request.assignment.values() for partition in share]
 
     def _check(self, group: _Group, response: ev.GroupResponse, heal: Event) -> None:
         changed_us = max(group.changed_us, heal.time_us)

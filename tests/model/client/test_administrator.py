@@ -181,6 +181,14 @@ def test_a_leader_of_an_older_epoch_is_ignored() -> None:
     assert metadata.leader_of("orders", 0, 0) == (2, 5)
 
 
+@pytest.mark.parametrize(("brokers", "partitions"), [((), 1), ((1,), None)])
+def test_only_a_response_with_brokers_can_remove_a_topic(brokers: tuple[int, ...], partitions: int | None) -> None:
+    metadata = Metadata(10 * SECOND)
+    metadata.update(metadata_response("orders@1", 1, 4), 0)
+    metadata.update(MetadataResponse(None, brokers, -1, {}, 0), 0)
+    assert metadata.partitions_of("orders") == partitions
+
+
 def test_a_topic_of_another_id_is_another_topic() -> None:
     metadata = Metadata(10 * SECOND)
     metadata.update(metadata_response("orders@1", 1, 4), 0)

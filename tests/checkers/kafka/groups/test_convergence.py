@@ -70,9 +70,16 @@ def test_each_group_is_counted_in_a_run_whose_consumers_report_nothing(groups):
 
 
 @pytest.mark.parametrize(
-    ("told", "seconds", "is_broken"), [(["t-1"], 4, False), ([], 4, True), (["t-0", "t-1"], 4, True), ([], 1, False)]
+    ("told", "seconds", "is_emptied", "is_broken"),
+    [
+        (["t-1"], 4, False, False),
+        ([], 4, False, True),
+        (["t-0", "t-1"], 4, False, True),
+        ([], 1, False, False),
+        ([], 4, True, False),
+    ],
 )
-def test_consumers_that_report_nothing_own_what_they_were_told(told, seconds, is_broken):
+def test_consumers_that_report_nothing_own_what_they_were_told(told, seconds, is_emptied, is_broken):
     history = WrittenHistory(recovery_us={"groups": SECOND, "clients": SECOND})
 
     def exchange(second, api, member, asked, answered):
@@ -82,6 +89,8 @@ def test_consumers_that_report_nothing_own_what_they_were_told(told, seconds, is
 
     exchange(1, "sync", "a", {"assignment": {"a": ["t-0"], "b": ["t-1"]}}, {"assignment": ["t-0"]})
     exchange(1, "sync", "b", {}, {"assignment": told})
+    if is_emptied:  # as after the deletion of the topic
+        exchange(2, "sync", "a", {"assignment": {"a": [], "b": []}}, {"assignment": []})
     for member in "ab":
         history.observe("group-heartbeats", 1001, {"member": member, "sending": True}, "g")
     heal(history)
