@@ -107,7 +107,9 @@ class Effects:
         counts = self._default_counts if count < 0 else [count]
         for life in (version for version in versions if version.value and topic_id in (None, version.value)):
             assignments = self._registers.entries(Kind.ASSIGNMENT, life.value)
-            firsts, known = [self._registers.versions(entry)[1] for entry in assignments], len(assignments)
+            firsts = [self._registers.versions(entry)[1] for entry in assignments]
+            # In ZooKeeper mode the numbers can have gaps: a partition without a live replica gets no state.
+            known = max((int(entry.name) + 1 for entry in assignments), default=0)
             is_deferred = not has_waited and any(map(self._is_on_zookeeper, (life, *firsts)))
             most = max(counts, default=max(1, known))
             for index in range(most if topic_id else min(most, max(1, known) if count < 0 else known)):
@@ -122,7 +124,9 @@ class Effects:
         if version.before is not None:
             return False
         if isinstance(request, ev.CreatePartitions):
-            return len(version.value.origin) in self._factors_of_older(entry, request.index)
+            if older := list(self._factors_of_older(entry, request.index)):
+                return len(version.value.origin) in older
+            return entry.name != "0" and self._is_on_zookeeper(version)  # No older one has got a state.
         if request.assignments:
             return _has_target(tuple(request.assignments[int(entry.name)]), version)
         factors = self._default_factors(request.key) if request.replication_factor < 0 else [request.replication_factor]

@@ -182,6 +182,18 @@ def test_an_added_partition_has_the_replication_factor_of_its_topic(replicas, is
     assert history.broken() == ({INVENTED} if is_wrong else set())
 
 
+@pytest.mark.parametrize(("number", "broken"), [(1, set()), (2, set()), (3, {INVENTED})])
+def test_a_requested_partition_on_zookeeper_can_be_the_only_one_with_a_state(number, broken):
+    history = Cluster()
+    history.header |= {"mode": "zk", "zookeepers": [1]}
+    history.client("invoke", "create-topic", "b", {"assignments": [[13, 14], [11, 12]]}, 1)
+    history.commits(topic("b", "u"))
+    if number > 1:
+        history.client("invoke", "create-partitions", "b", {"count": 3}, 2)
+    history.commits(*partitions("u", number))
+    assert history.broken() == broken
+
+
 @pytest.mark.parametrize(("count", "broken"), [(2, set()), (3, {INVENTED})])
 def test_an_internal_topic_gets_no_more_partitions_than_configured(count, broken):
     history = Cluster()
