@@ -272,9 +272,20 @@ class Retention(BaseChecker):
         return any(
             event.node in (fields.get("adding_replicas") or ())
             and (fields["topic_id"], fields["partition"]) == partition
-            for applied in timeline.later(0 if opened is None else opened.index, ev.MetadataApplied)
-            for _, _, fields in applied.records
+            for fields in self._committed_since(0 if opened is None else opened.index, event)
         )
+
+    def _committed_since(self, start: int, event: ev.LogOpened) -> Iterator[ev.RecordFields]:
+        """Yield the records after the event `start` that a controller or this broker has applied.
+
+        On a combined node, the broker can be the first to apply a batch. Only the write then has its records.
+        """
+        timeline = self.state.timeline
+        yield from (fields for applied in timeline.later(start, ev.MetadataApplied) for _, _, fields in applied.records)
+        if (own := timeline.last(event.index, ev.MetadataApplied, node=event.node)) is not None:
+            for write in timeline.later(start, ev.MetadataWrite):
+                if write.controller_epoch == own.leader_epoch and write.end_offset <= own.end_offset:
+                    yield from (fields for _, fields in write.records)
 
     def _check_offset(self, event: ev.LogAppend | ev.LogOpened, offset: int, what: str) -> None:
         if (last := self._last.get(log := self._log(event))) is None:

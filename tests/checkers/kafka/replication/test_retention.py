@@ -99,6 +99,18 @@ def test_a_replica_that_is_assigned_again_gets_a_new_log(added: int, broken: lis
     assert rules(history) == broken
 
 
+@pytest.mark.parametrize(("end", "epoch", "broken"), [(100, 1, []), (99, 1, [REUSED]), (100, 2, [REUSED])])
+def test_a_broker_may_apply_its_new_assignment_before_any_controller(end: int, epoch: int, broken: list[str]) -> None:
+    history = deletes(committed(), 2)
+    write = {"base_offset": 99, "end_offset": 100, "records": [history.change(adding_replicas=[2])]}
+    history.observe("metadata-write", 2, None, write, controller_epoch=1)
+    history.observe(
+        "metadata-applied", 2, None, {"end_offset": end, "digest": "", "role": "broker"}, leader_epoch=epoch
+    )
+    history.opened(2, 0)
+    assert rules(history) == broken
+
+
 @pytest.mark.parametrize(
     ("restarted", "dead", "waited_us", "broken"),
     [
