@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.kernel.boundary import StateWitness
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import Record, RecordBatch
@@ -33,6 +34,7 @@ class ReplicaWitness(StateWitness):
         self._fetched: list[RecordBatch] = []
         self._fetched_from = 0
         partition.fetch = self._fetch
+        partition.become_follower = self._become_follower
 
     # --- state ------------------------------------------------------------------------------------------------------
 
@@ -44,6 +46,16 @@ class ReplicaWitness(StateWitness):
             if self._role[0] is not None and self._partition.leader_epoch != self._role[1]:
                 self._role = None, -1  # It has forgotten its epoch, and may begin that again.
         self.note_change()
+
+    def _become_follower(self, state: PartitionRegistration) -> bool:
+        """Note a follower that has its fetcher restarted in the same epoch. Its state does not show that."""
+        partition = self._partition
+        before = partition.role, partition.leader_epoch
+        restarts: bool = type(partition).become_follower(partition, state)
+        if restarts and before == (partition.role, partition.leader_epoch):
+            self._role = None, -1
+            self.note_change()
+        return restarts
 
     def record(self) -> None:
         partition, self._has_new_role = self._partition, False
