@@ -49,7 +49,8 @@ class ClientProcess(Node):
     transactional_producers, consumers_made: how many of these it has made.
     begun: how many operations of each kind it has invoked.
     busy_until_us: the application starts no operation before this time.
-    has_finished: only the last reads of the run are left, so its consumers no longer commit at intervals.
+    has_finished: only the last reads of the run are left, so its consumers no longer commit at intervals, and
+        repeat no commit before a revocation.
     """
 
     # With those of `Node` there are too many attributes for Python's compact instance dictionaries.

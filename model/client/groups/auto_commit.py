@@ -13,7 +13,7 @@ from fencepost.model.client.client_process import COORDINATOR_MOVED, ClientProce
 from fencepost.model.client.groups.membership import Membership
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.group import OffsetCommitRequest, OffsetCommitResponse, partition_name
+from fencepost.model.protocol.group import OffsetCommitRequest, OffsetCommitResponse, TopicPartition, partition_name
 
 _RETRIABLE = (*COORDINATOR_MOVED, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
@@ -38,6 +38,7 @@ class AutoCommit:
         self._member = member
         self._read_epochs = read_epochs
         self._is_running = False
+        self._committed: set[tuple[TopicPartition, int]] = set()
         self.restart_interval()
 
     def restart_interval(self) -> None:
@@ -58,10 +59,12 @@ class AutoCommit:
         self._find_coordinator(_Commit(why, self._client.now_us + retry_us, then))
 
     def _find_coordinator(self, commit: _Commit) -> None:
-        if self._member.offsets_to_commit():
-            self._client.coordinators.find(self._member.group, None, self._send, commit)
-        else:
+        if not (offsets := self._member.offsets_to_commit()):
             commit.then(False)
+        elif self._client.has_finished and self._committed.issuperset(offsets.items()):
+            commit.then(True)  # A slow final read causes a rebalance, whose commit would outdate that read each time.
+        else:
+            self._client.coordinators.find(self._member.group, None, self._send, commit)
 
     def _send(self, coordinator: int | None, commit: _Commit) -> None:
         client, member = self._client, self._member
@@ -104,7 +107,9 @@ class AutoCommit:
             commit.then(response is not None and error is None and not response.refused)
 
     def _record_accepted(self, response: OffsetCommitResponse, request: OffsetCommitRequest, process: int) -> None:
-        kept = {partition_name(one): offset for one, offset, _ in request.offsets if one[0] not in response.refused}
+        accepted = {one: offset for one, offset, _ in request.offsets if one[0] not in response.refused}
+        self._committed = set(accepted.items())
+        kept = {partition_name(one): offset for one, offset in accepted.items()}
         if not kept:
             self._client.background.complete(process, FAIL, {}, next(iter(response.refused.values())))
             return
