@@ -40,6 +40,18 @@ def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
     assert {"CommittedOffsetReadable", "StableOffsetFetch"} <= set(broken)
 
 
+@pytest.mark.slow
+def test_a_lost_plain_commit_covers_no_earlier_one_that_the_coordinator_still_has():
+    result = result_of(FOLDER / "plain-commit-lost-after-compaction.json.gz")
+    events = [
+        event._replace(value={**event.value, "removed": []})
+        if (event.f, event.node, event.key) == ("log-compacted", 2, "__consumer_offsets-2")
+        else event
+        for event in result.events
+    ]
+    assert "StableOffsetFetch" in broken_rules(result.header, events, CommittedOffsets, TransactionalOffsets)
+
+
 def test_a_cut_off_isr_member_delays_no_other_follower_unless_its_epoch_is_outdated():
     result = result_of(FOLDER / "isr-member-with-a-former-epoch.json.gz")
     events = [

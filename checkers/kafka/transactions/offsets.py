@@ -20,10 +20,11 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
-from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
+from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, entry_at
 from fencepost.checkers.kafka.offsets.generations import IN_USE
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
-from fencepost.checkers.policy.causes import NOT_YET_DUE
+from fencepost.checkers.policy.causes import NOT_YET_DUE, Cause
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories import vocabulary as ev
@@ -46,12 +47,14 @@ class _Commit(NamedTuple):
 
     position: (coordinator epoch, record offset).
     record: the offset's record in the log, if a transaction wrote it. Its `ended_by` has the markers that followed.
+    entry: the entry of an accepted offset in the log, with or without a transaction.
     """
 
     position: tuple[int, int]
     offset: int
     event: Event
     record: Appended | None = None
+    entry: LogEntry | None = None
 
     @property
     def coordinator_epoch(self) -> int:
@@ -95,7 +98,8 @@ class TransactionalOffsets(TransactionChecker):
             if isinstance(event, ev.TxnOffsetsAccepted):
                 log = self.state.ledger.named[event.partition].replica(event.node)
                 record = self.state.transaction_logs.appended[log.entries[record_offset]]
-            commit = _Commit((event.coordinator_epoch, record_offset), event.offsets[partition], event, record)
+            entry = entry_at(self.state.ledger.named.get(event.partition), event.node, record_offset)
+            commit = _Commit((event.coordinator_epoch, record_offset), event.offsets[partition], event, record, entry)
             self._commits.setdefault((event.key, partition), []).append(commit)
 
     @handles()
@@ -152,14 +156,18 @@ class TransactionalOffsets(TransactionChecker):
                 self._report(f"{words} with requireStable, although {why}", commit, event, partition, later)
                 return
 
-    def _report(self, words: str, commit: _Commit, event: Event, partition: str, later: Sequence[_Commit] = ()) -> None:
+    def _report(
+        self, words: str, commit: _Commit, event: ev.OffsetFetch, partition: str, later: Sequence[_Commit] = ()
+    ) -> None:
         record = commit.record
         assert record is not None
         # Once compaction has removed the record, the offset rests on the transactions that replaced it.
         is_compacted = any(record.entry.offset in log.absent for log in record.partition.replicas.values())
         records = [record, *(each.record for each in later if is_compacted and each.record)]
         owners = [self.state.transaction_logs.ids.get(each.producer_id, "") for each in records]
-        cause = self.cause_in([record.partition.key], owners, record.event)
+        cause = self._lost_replacement(record, later, event) or self.cause_in(
+            [record.partition.key], owners, record.event
+        )
         self.report(
             STABLE,
             words,
@@ -168,6 +176,19 @@ class TransactionalOffsets(TransactionChecker):
             cause=cause,
             details=Details(keys=(partition,)),
         )
+
+    def _lost_replacement(self, record: Appended, later: Sequence[_Commit], fetch: ev.OffsetFetch) -> Cause | None:
+        """Return the loss by design of a plain commit, if the coordinator's log was compacted in its favour."""
+        log = record.partition
+        loads = self.state.timeline.all(ev.CoordinatorLoaded, key=log.key)
+        loaded = [log.replica(load.node) for load in loads if load.coordinator_epoch == fetch.coordinator_epoch]
+        if not loaded or record.entry.offset not in loaded[-1].absent:
+            return None
+        plain = [each.entry for each in later if each.record is None and each.entry is not None]
+        if any(loaded[-1].holds(entry) and entry.offset not in loaded[-1].absent for entry in plain):
+            return None
+        losses = (loss for loss in log.known_losses if loss.excused and not set(plain).isdisjoint(loss.entries))
+        return next((loss.consequence() for loss in losses), None)
 
 
 def _why_not_stable(offset: int, commit: _Commit, later: list[_Commit]) -> str | None:
