@@ -128,7 +128,7 @@ class Load:
                 yield one_write(later_us + self._times.brief_us, _DELETER, _PASSING_TOPIC, 0) | Op(asked=False)
 
     def _unhindered_deletion(self, failover_us: int) -> Iterator[Op]:
-        """Delete an empty topic with one replica. On ZooKeeper, no other deletion ends while a broker is away."""
+        """Delete an empty topic with one replica. On ZooKeeper, the others wait for any unavailable broker."""
         if self._is_described:
             return
         topic = new_topic(_UNREPLICATED_TOPIC, 1, 1, {}) | Op(assignments=[[self._spec.shape.broker_ids()[-1]]])

@@ -3,6 +3,8 @@
 It commits at the start of a poll whose interval is over, without waiting. The positions are then those after the
 records of earlier polls, so no record is lost if the application finishes them before it polls again. It also commits
 before a revocation and on close, and these wait. Each attempt is a `commit-offsets` in the history.
+
+Unlike Kafka's consumer, it neither commits at intervals nor repeats a commit once only a run's last reads are left.
 """
 
 from collections.abc import Callable

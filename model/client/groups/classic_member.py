@@ -11,7 +11,7 @@ While no coordinator is found, the lookups back off up to retry.backoff.max.ms, 
 (KIP-580). Kafka's heartbeat thread also looks, at a constant rate; that is left out.
 
 Not modelled: the extra round trip for a new member id (KIP-394). Here a member that never received its id stays in the
-group until its session times out.
+group until its session times out. Only a `RebalancingMember` starts a rebalance when its topics' partitions change.
 """
 
 from collections.abc import Callable
