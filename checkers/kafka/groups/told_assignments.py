@@ -2,7 +2,7 @@
 
 *GroupEventuallyConverges.* If no consumer has `group.protocol`, an assignor or automatic commits, none reports its
 partitions. Each then owns those of its last SyncGroup response. While all their heartbeats succeed, they must together
-own each partition of the leader's assignment once.
+own each partition of the leader's assignment once. If the leader has assigned nothing, the check is skipped.
 """
 
 from collections import Counter, defaultdict
@@ -120,7 +120,7 @@ class ToldAssignments(BaseChecker):
         if confirmed_us <= changed_us:
             return
         if (problem := group.problem()) is None:
-            group.is_decided = True
+            group.is_decided |= bool(group.assigned)
         elif confirmed_us > changed_us + self._reaction_us and self.is_new(response.key):
             group.is_decided = True
             message = (
@@ -132,8 +132,8 @@ class ToldAssignments(BaseChecker):
 
     def finish(self) -> Result:
         for group in self._simulated.values():
-            if group.is_decided or (group.shares and not group.members):
+            if group.is_decided or (group.assigned and not group.members):
                 self.compared(CONVERGES)
             else:
-                self.skip(CONVERGES, NOT_YET_DUE if group.shares else NOT_OBSERVED)
+                self.skip(CONVERGES, NOT_YET_DUE if group.assigned else NOT_OBSERVED)
         return super().finish() if self._simulated else self.not_applicable()

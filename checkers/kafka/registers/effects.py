@@ -79,6 +79,19 @@ class Effects:
             case _:
                 yield _write(Entry(Kind.SETTING, resource_of(request), request.name), as_text(request.value_))
 
+    def lacks_older_partitions(self, entry: Entry, version: Version) -> bool:
+        """Whether this is a partition's first state in ZooKeeper, and no partition below it ever has one.
+
+        If a request added the partition, nothing shows which replication factor it must have.
+        """
+        return (
+            entry.kind == Kind.ASSIGNMENT
+            and version.before is None
+            and entry.name != "0"
+            and self._is_on_zookeeper(version)
+            and not any(self._factors_of_older(entry, version.index))
+        )
+
     def _of_creation(self, request: ev.CreateTopic, topic_id: str | None) -> Iterator[Effect]:
         yield Effect(
             Entry(Kind.TOPIC, "", request.key),
@@ -124,9 +137,8 @@ class Effects:
         if version.before is not None:
             return False
         if isinstance(request, ev.CreatePartitions):
-            if older := list(self._factors_of_older(entry, request.index)):
-                return len(version.value.origin) in older
-            return entry.name != "0" and self._is_on_zookeeper(version)  # No older one has got a state.
+            older = self._factors_of_older(entry, request.index)
+            return self.lacks_older_partitions(entry, version) or len(version.value.origin) in older
         if request.assignments:
             return _has_target(tuple(request.assignments[int(entry.name)]), version)
         factors = self._default_factors(request.key) if request.replication_factor < 0 else [request.replication_factor]

@@ -13,6 +13,9 @@ removing a deleted topic's settings, registering brokers, writing the initial vo
 rollback. In ZooKeeper, a registration also ends with its session, and an unfinished deletion can remove the next topic
 of that name.
 
+*MetadataWritesLinearizable.* In ZooKeeper mode, the replication factor of an added partition is not checked if no older
+partition of its topic ever has a state. That is counted as a skipped check.
+
 *MetadataWritesLinearizable.* If the quorum forgets committed metadata, its old and its new log are checked separately.
 
 *AcknowledgedMetadataWrite.* A write that changes nothing needs no record. It may rest on an old value only if the
@@ -158,6 +161,10 @@ class MetadataEntries(SearchingChecker):
                     writes.setdefault(effect.entry, []).extend(self._optional(request, effect, attempts))
         for entry, operations in writes.items():
             self._check_entry(entry, operations)
+            if any(isinstance(self._requests[one.call].invocation, ev.CreatePartitions) for one in operations):
+                for version in self._registers.versions(entry)[1:2]:
+                    if effects.lacks_older_partitions(entry, version):
+                        self.withdraw(LINEARIZABLE, NOT_OBSERVED)
 
     def _between(self, entry: Entry, start: int, end: int) -> list[Version]:
         """Return the version that was current before the event `start`, and those committed until the event `end`."""

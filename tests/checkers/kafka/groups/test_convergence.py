@@ -97,6 +97,8 @@ def test_consumers_that_report_nothing_own_what_they_were_told(told, seconds, is
     for member in "ab":
         exchange(10 + seconds, "heartbeat", member, {}, {})
     assert broken_rules(history.header, history.recorder.events, ToldAssignments) == [RULE] * is_broken
+    (result,) = results_of(history.header, history.recorder.events, ToldAssignments)
+    assert result.unchecked.get((RULE, "not-observed"), 0) == is_emptied
 
 
 @pytest.mark.parametrize(("effect", "expected"), [(None, [RULE]), ("other", [RULE]), ("t", []), ("replica", [])])

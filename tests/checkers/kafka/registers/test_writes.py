@@ -4,7 +4,7 @@ import itertools
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
+from checked_history import broken_rules, results_of
 from written_history import WrittenHistory
 from written_metadata import partition, register, topic, unregister
 
@@ -182,8 +182,8 @@ def test_an_added_partition_has_the_replication_factor_of_its_topic(replicas, is
     assert history.broken() == ({INVENTED} if is_wrong else set())
 
 
-@pytest.mark.parametrize(("number", "broken"), [(1, set()), (2, set()), (3, {INVENTED})])
-def test_a_requested_partition_on_zookeeper_can_be_the_only_one_with_a_state(number, broken):
+@pytest.mark.parametrize(("number", "broken", "skipped"), [(1, set(), 0), (2, set(), 1), (3, {INVENTED}, 0)])
+def test_a_requested_partition_on_zookeeper_can_be_the_only_one_with_a_state(number, broken, skipped):
     history = Cluster()
     history.header |= {"mode": "zk", "zookeepers": [1]}
     history.client("invoke", "create-topic", "b", {"assignments": [[13, 14], [11, 12]]}, 1)
@@ -192,6 +192,8 @@ def test_a_requested_partition_on_zookeeper_can_be_the_only_one_with_a_state(num
         history.client("invoke", "create-partitions", "b", {"count": 3}, 2)
     history.commits(*partitions("u", number))
     assert history.broken() == broken
+    (result,) = results_of(history.header, history.recorder.events, MetadataEntries)
+    assert result.unchecked.get((INVENTED, "not-observed"), 0) == skipped
 
 
 @pytest.mark.parametrize(("count", "broken"), [(2, set()), (3, {INVENTED})])
