@@ -66,12 +66,14 @@ class _GroupStatus:
     """What the checks of one group have shown since the heal.
 
     unchecked: why the last check that passed was incomplete, if it was.
+    reported: the group's last change before its latest finding. That finding may prove to be only slow, so it covers
+        the group only until the next change.
     """
 
     checked_us: int = 0
     has_converged: bool = False
     unchecked: Reason | None = None
-    is_reported: bool = False
+    reported: Event | None = None
 
 
 class Convergence(ConsumerChecker):
@@ -115,7 +117,7 @@ class Convergence(ConsumerChecker):
         has_settled = now_us >= max(changed_us + reaction_us, heal.time_us + heal.quiet_us // 2)
         # The workload may change a converged group, so it is checked again, but not at every event.
         is_recheck_due = (has_settled or status.unchecked) and (is_end or now_us >= status.checked_us + _RECHECK_US)
-        if status.is_reported or (status.has_converged and not is_recheck_due):
+        if status.reported is group.changed or (status.has_converged and not is_recheck_due):
             return
         status.checked_us = now_us
         if self._tracker.note_if_blocked(name, now_us):
@@ -137,7 +139,7 @@ class Convergence(ConsumerChecker):
         for name, group in self._tracker.groups.items():
             self.compared(CONVERGES)
             status = self._statuses[name]
-            if status.is_reported:
+            if status.reported is not None:
                 continue
             if not status.has_converged and end.time_us < group.busy_until_us + self._deadlines.reaction_us:
                 self.withdraw(CONVERGES, BUSY_APPLICATION)
@@ -145,11 +147,11 @@ class Convergence(ConsumerChecker):
                 self.withdraw(CONVERGES, status.unchecked)
 
     def _report(self, name: str, deviation: Deviation, has_settled: bool, heal: Event, event: Event) -> None:
-        cause = self._cause(name)
-        self._statuses[name].is_reported = cause.reason is None
-        if not self.is_new(name, cause.reason):
+        cause, changed = self._cause(name), self._tracker.groups[name].changed
+        if cause.reason is None:
+            self._statuses[name].reported = changed
+        elif not self.is_new(name, cause.reason):
             return
-        changed = self._tracker.groups[name].changed
         settled = f"Nothing has changed in the group since {seconds(changed.time_us)}"
         message = (
             f"Group {name} has not converged at {seconds(event.time_us)}: {deviation.text}. All faults had ended at "

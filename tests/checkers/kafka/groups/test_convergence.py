@@ -60,6 +60,17 @@ def test_a_new_coordinator_of_the_group_starts_the_sessions_again(loaded, second
     assert rules_at(history, second) == expected
 
 
+@pytest.mark.parametrize(("state", "expected"), [("joined", []), ("subscribed", [RULE])])
+def test_a_group_that_was_only_slow_is_checked_again(state, expected):
+    history = with_consumer("subscribed")
+    history.header.slow = [[RULE, 15 * SECOND, None, "g", "That happened 1 s late"]]
+    heal(history)
+    history.observe("coordinator-loaded", 11, {}, "__consumer_offsets-1", at_us=15 * SECOND)
+    history.observe("consumer-state", 1001, consumer_state("joined"), "g", at_us=16 * SECOND)
+    history.observe("consumer-state", 1001, consumer_state(state), "g", at_us=17 * SECOND)
+    assert rules_at(history, 20) == expected
+
+
 @pytest.mark.parametrize("groups", [[], ["g", "g", "h"]])
 def test_each_group_is_counted_in_a_run_whose_consumers_report_nothing(groups):
     history = WrittenHistory()
