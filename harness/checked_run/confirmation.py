@@ -14,6 +14,7 @@ from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.kafka.refusals.exceptions import states_fact
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
 from fencepost.checkers.suite.requested import with_claims
+from fencepost.checkers.suite.user_checker import USER_CHECKER
 from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.plugin_checks import difference_from, quietly
 from fencepost.harness.simulation.execution.execution import Execution
@@ -43,7 +44,7 @@ Cleared = dict[FindingId, str]
 def cleared_as_slow(
     execution: Execution, results: Sequence[Result], check: Callable[[RunSpec], Sequence[Result]]
 ) -> Cleared:
-    """Return all violations of a run if each of them is only slow, and otherwise nothing.
+    """Return all violations of the built-in rules if each of them is only slow, and otherwise nothing.
 
     check: runs and checks another spec, without this confirmation.
     """
@@ -68,7 +69,8 @@ def cleared_as_slow(
 
 
 def _only_overdue(results: Sequence[Result]) -> list[Violation]:
-    """Return the violations if all are listed and overdue, and otherwise none."""
+    """Return the violations of the built-in rules if all are listed and overdue, and otherwise none."""
+    results = [result for result in results if result.checker != USER_CHECKER]
     listed = [violation for result in results for violation in result.violations]
     is_complete = len(listed) == sum(sum(result.counts.values()) for result in results)
     return listed if is_complete and all(violation.overdue for violation in listed) else []

@@ -159,13 +159,14 @@ class SpecRun:
             self.execution.header.slow = [[*finding, words] for finding, words in slow.items()]
             self._checker = None
             return self._unconfirmed()
-        # The rest of the run must pass too.
+        # The rest of the run must pass the built-in rules too.
         whole = self._unstopped()
         whole._advance()
-        if whole._crash is not None or any(result.violations for result in whole._results):
+        of_whole = whole._results
+        if not whole.execution.header.slow:
             return results
         self.execution, self._checker = whole.execution, None
-        return whole._results
+        return of_whole
 
     @classmethod
     def _unconfirmed_of(cls, spec: "RunSpec") -> list[Result]:

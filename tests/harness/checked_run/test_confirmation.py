@@ -153,6 +153,19 @@ def test_a_slow_repair_beside_another_violation_stays_one() -> None:
         assert {ISR, "MajorityReachedHighWatermark"} <= broken(run(spec_of(_RESTART, seconds=14)))
 
 
+@pytest.mark.parametrize("until_failure", [False, True])
+def test_a_users_rule_that_fails_leaves_a_slow_repair_slow(tmp_path, until_failure: bool) -> None:
+    (plugin := tmp_path / "short.py").write_text(
+        "from fencepost.plugin import user_rule\n\n"
+        "@user_rule\n"
+        "def is_short(events, check):\n"
+        "    check(len(events) < 10, events[-1])\n"
+    )
+    with expands_isr_from(12 * SECOND).applied():
+        result = run(spec_of(_RESTART, seconds=14, plugins=[plugin]), until_failure=until_failure)
+    assert (result.verdict, broken(result), slow(result)) == ("invalid", {"is_short"}, {ISR})
+
+
 def test_a_change_may_be_only_as_slow_as_its_baseline(tmp_path) -> None:
     (plugin := tmp_path / "late.py").write_text(
         "from fencepost.plugin import Partition\n\n"
