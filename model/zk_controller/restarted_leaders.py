@@ -5,6 +5,8 @@ replicas would differ for good. A new controller recognises it by a registration
 
 It misses a leader whose state the former controller wrote after the new registration, and a follower that restarted
 alone. If no other member of the ISR is live, the leader stays, in a new epoch, and its lost records stay lost.
+A leader whose log is intact leaves the ISR too, as in Kafka after a restart that was noticed. If the last member then
+loses power, records are lost by design that Kafka would have kept.
 """
 
 from fencepost.model.metadata.records import NO_LEADER
