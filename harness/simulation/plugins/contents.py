@@ -122,7 +122,7 @@ def is_model_monkeypatched() -> bool:
 
 @contextmanager
 def _refusing_monkeypatches() -> Iterator[None]:
-    """Undo and refuse the replacement of a function of the model. Its failures would look like flaws of Kafka."""
+    """Undo and refuse the replacement of a function or a constant of the model. Such a change has no baseline."""
     import_module("fencepost.model.procedures.migration_cluster")  # it imports the servers of both modes
     before = _members_of_model()
     replaced = []
@@ -131,7 +131,8 @@ def _refusing_monkeypatches() -> Iterator[None]:
     finally:
         for owner, members in before.items():
             for name, member in list(vars(owner).items()):
-                if member is members.get(name) or not (callable(member) or isinstance(member, property)):
+                is_code = callable(member) or isinstance(member, property)
+                if member is members.get(name) or not (is_code or (name in members and name.isupper())):
                     continue
                 replaced.append(f"{owner.__name__}.{name}")
                 if name in members:
@@ -139,4 +140,4 @@ def _refusing_monkeypatches() -> Iterator[None]:
                 else:
                     delattr(owner, name)
     if replaced:
-        raise PluginError(f"it replaces {min(replaced)} in the model itself; override that in a subclass")
+        raise PluginError(f"it replaces {min(replaced)} in the model itself; override a method in a subclass instead")
