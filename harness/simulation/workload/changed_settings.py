@@ -22,6 +22,7 @@ from fencepost.model.kernel.randomness import Stream
 _SETTINGS = (2, 5)
 _CHANGES = (2, 6)
 _REMOVAL_ONE_IN = 5
+_RETENTION = ("log.retention.bytes", "log.retention.ms")
 
 
 class SettingChanges:
@@ -45,6 +46,15 @@ class SettingChanges:
             )
             changes += self._changes(levels, DYNAMIC_VALUES[name])
         return changes
+
+    def restored_retention(self, changes: Operations) -> Operations:
+        """Return the removals, at the heal, of the limits of retention that these changes give to all brokers.
+
+        Such a limit can delete each record before any client has read it. The run then has no evidence of transactions.
+        """
+        removal = Op("alter-broker-config", at_us=self._times.heal_us - 1, client=0, key=ALL_BROKERS, value=None)
+        limited = {change.name for change in changes if change.key == ALL_BROKERS and change.value is not None}
+        return [removal | Op(name=name, retry=True) for name in _RETENTION if name in limited]
 
     def of_groups(self, protocol: str, groups: Sequence[str], config: KafkaConfig) -> Operations:
         """Return changes of these groups' own settings. protocol: `consumer` or `share`."""

@@ -238,6 +238,8 @@ def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> O
     rng = Stream(spec.seed, "changed settings")
     changes = SettingChanges(rng, spec.shape, times)
     operations = changes.of_logs() if Feature.CHANGED_SETTINGS in features_of(spec.mode, spec.seed) else []
+    if uses_transactions(spec):
+        operations += changes.restored_retention(operations)
     if config.client.uses_consumer_protocol and rng.chance(1, 2):
         operations += changes.of_groups("consumer", GROUPS, config.kafka)
     if uses_share_groups(spec) and rng.chance(1, 2):

@@ -41,6 +41,22 @@ def test_each_dynamic_setting_gets_legal_values_at_each_level():
     }
 
 
+@pytest.mark.parametrize(
+    ("key", "name", "value", "is_removed"),
+    [
+        ("default", "log.retention.bytes", "0", True),
+        ("default", "log.retention.ms", "1", True),
+        ("default", "log.retention.ms", None, False),
+        ("default", "log.roll.ms", "1", False),
+        ("1", "log.retention.ms", "1", False),
+    ],
+)
+def test_a_limit_of_retention_on_all_brokers_is_removed_at_the_heal(key, name, value, is_removed):
+    changes = SettingChanges(Stream(1, "test"), Shape(), Phases(1, 1000, 2000, 3000))
+    removals = changes.restored_retention([Op("alter-broker-config", key=key, name=name, value=value)])
+    assert [(one.key, one.name, one.value) for one in removals] == [(key, name, None)] * is_removed
+
+
 def test_the_settings_of_a_users_cluster_are_not_changed():
     for is_generated in (True, False):
         spec = Execution(RunSpec(seed_with(Feature.CHANGED_SETTINGS), draws_cluster=is_generated)).spec
