@@ -5,6 +5,9 @@ leader. It leaves on a proposal, through a reassignment, a deletion or an unclea
 lost: fenced, unregistered, restarted, shutting down, or with a failed log directory. A ZooKeeper-mode controller learns
 of a loss late, so that counts until the broker has registered again and accepted an update.
 
+*MetadataChangeRequested.* If a cancelled reassignment takes all members out of the ISR, the first remaining replica
+takes their place. That needs `unclean.leader.election.enable` (Kafka's PartitionReassignmentRevert).
+
 *MetadataChangeRequested.* A leader is replaced for the same reasons, on a request for an election, or by the preferred
 replica if automatic balancing is on. A plugin may prefer any replica.
 """
@@ -26,13 +29,18 @@ _BALANCING = "auto.leader.rebalance.enable"
 
 
 class Change(NamedTuple):
-    """A committed change of a partition. lost: the members of its ISR that were lost at that moment."""
+    """A committed change of a partition.
+
+    lost: the members of its ISR that were lost at that moment.
+    allows_unclean: its topic allowed unclean elections then.
+    """
 
     event: ev.MetadataApplied
     partition: str
     before: PartitionMetadata
     after: PartitionMetadata
     lost: frozenset[int]
+    allows_unclean: bool
 
 
 class PartitionChanges:
@@ -55,7 +63,7 @@ class PartitionChanges:
             return  # ElectionIsClean checks it.
         if not self._is_proposed(change):
             for member in after.isr:
-                if member not in before.isr and member != after.leader:
+                if member not in before.isr and member != after.leader and not self._is_unclean_revert(change):
                     yield f"added broker {member} to the ISR of {key}"
             for member in before.isr:
                 if member not in after.isr and not self._must_leave(change, member):
@@ -81,6 +89,17 @@ class PartitionChanges:
                 one.partition_epoch == before.partition_epoch and set(one.isr) == isr
                 for one in self._timeline.earlier(change.event.index, ev.IsrProposed, key=key)
             )
+        )
+
+    def _is_unclean_revert(self, change: Change) -> bool:
+        before, after = change.before, change.after
+        original = tuple(replica for replica in before.replicas if replica not in before.adding)
+        return (
+            change.allows_unclean
+            and bool(before.adding or before.removing)
+            and set(before.isr).isdisjoint(original)
+            and (after.replicas, after.isr) == (original, original[:1])
+            and self._asked(change, ev.Reassign.F)
         )
 
     def _is_on_zookeeper(self, change: Change) -> bool:

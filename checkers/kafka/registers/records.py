@@ -37,7 +37,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, split_partition
+from fencepost.histories.partition_names import key_of, split_partition, topic_of
 from fencepost.histories.text.durations import seconds
 
 #: The records that `writes` and `partition_changes` explain.
@@ -143,7 +143,8 @@ class RequestedRecords(BaseChecker):
                     for member in (*before.isr, before.leader)
                     if member not in brokers or not brokers[member].eligible or replica in self._offline.get(member, ())
                 )
-                yield Change(event, one.partition, before, after, lost)
+                allows_unclean = self.state.metadata.is_on(topic_of(one.partition), "unclean.leader.election.enable")
+                yield Change(event, one.partition, before, after, lost, allows_unclean)
 
     @handles()
     def _on_znodes(self, event: ev.ZkCommitted) -> None:

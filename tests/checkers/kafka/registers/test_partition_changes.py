@@ -1,0 +1,50 @@
+"""A cancelled reassignment may put a replica into the ISR, but only as Kafka's does."""
+
+from contextlib import nullcontext
+
+import pytest
+from checked_history import broken_rules
+from copy_mistakes.scenarios import fault
+from source_edits import Edit
+
+from fencepost.checkers.kafka.registers.records import RequestedRecords
+from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories import vocabulary as ev
+from fencepost.model.configuration.shape import Shape
+
+SECOND = 1_000_000
+_CANCEL = "controller.replication_control:ReplicationControl._revert_reassignment"
+
+
+@pytest.mark.parametrize(
+    ("allows_unclean", "mistake", "isr"),
+    [
+        ("true", None, [1]),
+        ("true", Edit(_CANCEL, "replicas[:1]", "replicas[1:]"), [2]),
+        ("false", Edit(_CANCEL, "self._may_elect_uncleanly(key)", "True"), [1]),
+    ],
+    ids=["as-kafka", "another-replica", "against-the-setting"],
+)
+def test_a_cancellation_leaves_the_first_original_replica_in_an_emptied_isr(allows_unclean, mistake, isr):
+    configs = {"unclean.leader.election.enable": allows_unclean}
+    topic = {"f": "create-topic", "key": "orders", "partitions": -1, "replication_factor": -1, "assignments": [[1, 2]]}
+    workload = [
+        {"at_us": 600_000, "client": 0, "configs": configs, "retry": True, **topic},
+        {"at_us": 1_200_000, "client": 0, "f": "reassign", "key": "orders-0", "replicas": [1, 2, 3, 4], "retry": True},
+        {"at_us": 4 * SECOND, "client": 0, "f": "reassign", "key": "orders-0", "replicas": None, "retry": True},
+    ]
+    # Broker 3 joins the ISR and stays alone in it, while the reassignment waits for broker 4.
+    faults = [
+        fault("kill", 4, SECOND, 5 * SECOND),
+        *(fault("kill", broker, 2 * SECOND, 4 * SECOND) for broker in (1, 2)),
+    ]
+    execution = Execution(RunSpec(1, shape=Shape(brokers=4), duration_us=6 * SECOND, workload=workload, faults=faults))
+    with mistake.applied() if mistake else nullcontext():
+        execution.run_until(6 * SECOND)
+    events = execution.recorder.events
+    records = (record for event in events if isinstance(event, ev.MetadataWrite) for record in event.records)
+    changes = (fields for kind, fields in records if kind == "PartitionChangeRecord")
+    assert [list(fields["isr"]) for fields in changes if fields["adding_replicas"] in ((), [])] == [isr]
+    expected = {"MetadataChangeRequested"} if mistake else set()
+    assert set(broken_rules(execution.header, events, RequestedRecords)) == expected
