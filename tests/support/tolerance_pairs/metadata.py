@@ -114,6 +114,21 @@ def acl_that_an_application_may_have_created(is_wrong):
     return checked(history.header, history.recorder.events, "metadata-entries")
 
 
+@pair(causes.NOT_OBSERVED, "MetadataWritesLinearizable")
+def added_partition_without_an_older_one(is_wrong):
+    """Outside: partition 0 has a state, and another replication factor."""
+    history = WrittenHistory(observations=list(OBSERVATIONS), mode="zk", zookeepers=[1])
+    history.client(INVOKE, "create-topic", "b", {"assignments": [[11, 12]]}, 1)
+    history.applied(1, 1, "", (0, "TopicRecord", {"name": "b", "topic_id": "u"}))
+    history.client(INVOKE, "create-partitions", "b", {"count": 2}, 2)
+    state = {"topic_id": "u", "isr": [11], "leader": 11, "leader_epoch": 0, "partition_epoch": 0}
+    for offset, (number, replicas) in enumerate([(0, [11, 12])] * is_wrong + [(1, [11])], 1):
+        history.applied(
+            1, offset + 1, "", (offset, "PartitionRecord", state | {"partition": number, "replicas": replicas})
+        )
+    return checked(history.header, history.recorder.events, "metadata-entries")
+
+
 @pair(causes.NOT_OBSERVED, MATCHES)
 def snapshot_of_an_earlier_release(is_wrong):
     """Outside: the history has its content."""
