@@ -88,6 +88,8 @@ COMMANDS = {
     "scenario": ["--schedule=zombie-controller"],
     "procedure": ["--schedule=steps.json"],
 }
+#: Its faults come at fixed times, so they also happen with another workload than its own.
+KRAFT_SCENARIO = ["--schedule=late-registration"]
 STEPS = """
 import pytest
 from hypothesis import Phase, settings
@@ -156,7 +158,7 @@ def failure_of(start, options, fencepost):
         marker = f"OPERATIONS = {operations!r}\npytestmark = pytest.mark.fencepost(**{options!r})"
         done = run_pytest(Path.cwd(), STEPS + marker + TESTS[start], "--tb=short")
         return done.stdout if done.returncode else ""
-    command = ["--schedule=kip-101"] if (start, options["mode"]) == ("scenario", "kraft") else COMMANDS[start]
+    command = KRAFT_SCENARIO if (start, options["mode"]) == ("scenario", "kraft") else COMMANDS[start]
     code, out, error = fencepost("run", *command, *flags({"workload": "operations.json"} | options))
     return out + error if code else ""
 
