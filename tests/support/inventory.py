@@ -17,6 +17,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from dataclasses import is_dataclass
+from enum import Enum
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
@@ -171,8 +172,9 @@ def _kept_for_plugins(name: str) -> list[str]:
 def _takes(thing: Any) -> list[str]:
     if isinstance(thing, ModuleType) or not callable(thing) or get_origin(thing) is Literal:
         return []
-    is_error = isinstance(thing, type) and issubclass(thing, BaseException) and not is_dataclass(thing)
-    takes = set[str]() if is_error else {f"({name})" for name in inspect.signature(thing).parameters}
+    # The arguments of errors and enumerations are Python's own, and differ between its releases.
+    is_standard = isinstance(thing, type) and issubclass(thing, BaseException | Enum) and not is_dataclass(thing)
+    takes = set[str]() if is_standard else {f"({name})" for name in inspect.signature(thing).parameters}
     if isinstance(thing, type):
         ours = (base for base in thing.__mro__ if base.__module__.startswith("fencepost"))
         takes |= {
