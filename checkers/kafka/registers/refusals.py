@@ -16,15 +16,16 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.zxids import QUORUM_BASE
 
-_OF_METADATA = frozenset(
+#: After these errors, a request may still change the metadata.
+INDEFINITE_ERRORS = frozenset(
     {"NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER", "REQUEST_TIMED_OUT", "UNKNOWN_SERVER_ERROR", "NEW_LEADER_ELECTED"}
 )
-_OF_OFFSETS = _OF_METADATA | {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
+_OF_OFFSETS = INDEFINITE_ERRORS | {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
 
 
 def is_definite_refusal(response: ev.ControllerResponse | ev.GroupResponse) -> bool:
     """Whether a response says that its request has changed nothing."""
-    indefinite = _OF_OFFSETS if isinstance(response, ev.GroupResponse) else _OF_METADATA
+    indefinite = _OF_OFFSETS if isinstance(response, ev.GroupResponse) else INDEFINITE_ERRORS
     return response.error is not None and response.error not in indefinite
 
 
