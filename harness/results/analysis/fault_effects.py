@@ -3,15 +3,16 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.harness.results.analysis.fault_roles import ACTIVE, CONTROLLER, ROLES, ZOOKEEPER, roles_at_faults
 from fencepost.harness.results.analysis.operator_answers import OperatorAnswers
 from fencepost.harness.results.analysis.outages import measurement
 from fencepost.harness.results.analysis.outages.measurement import Availability, ChangeKind, RoleChange, availability
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.header import FIRST_CLIENT_ID, Header
+from fencepost.histories.header import FIRST_CLIENT_ID, OPERATORS_PROCESS, Header
 from fencepost.histories.text.durations import rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.faults import Fault
@@ -70,6 +71,8 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
         end_us = (timeline.fault_end_us(fault) or heal_us) if is_lasting else heal_us
         if has_trait(fault.f, Trait.INSTANT):
             end_us = next((other.time_us - 1 for other in timeline.faults if other.time_us > fault.time_us), heal_us)
+        if fault.f in OPERATION_OF_FAULT and fault.partition:
+            end_us = min(end_us, _next_move_us(timeline, fault) or end_us)
         nodes = [node for part, _ in parts[position] for node in _reached(timeline, part, end_us)]
         role = ROLES[-1] if further else role
         hit = _hit_words(timeline, fault, nodes, role) + _amount_words(fault) + f" at {rounded_duration(fault.time_us)}"
@@ -83,6 +86,12 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
             )
         )
     return effects
+
+
+def _next_move_us(timeline: Timeline, fault: ev.Injected) -> int | None:
+    """Return when the workload next asks for other replicas or another leader of a fault's partition."""
+    moves = timeline.later(fault.index, ev.Reassign, ev.ElectLeader, key=fault.partition)
+    return next((one.time_us for one in moves if one.type == INVOKE and one.process < OPERATORS_PROCESS), None)
 
 
 def _reached(timeline: Timeline, fault: ev.Injected, end_us: int) -> Sequence[int]:
@@ -174,7 +183,8 @@ def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]
         words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")
     if own := [one for one in handovers if one.key == fault.partition][:1]:
         words.append(f"broker {own[0].node} led {fault.partition} after {_delays(own, fault)}")
-    if handed := {one.key for one in handovers} - moved - {fault.partition}:
+    # An operator's request moves no leader of another partition.
+    if fault.f not in OPERATION_OF_FAULT and (handed := {one.key for one in handovers} - moved - {fault.partition}):
         words.append(f"{count(len(handed), 'leader')} moved by preferred election or reassignment")
     return words
 

@@ -116,6 +116,22 @@ def test_a_line_is_confirmed_by_its_effects(fencepost: Command, lines: list[str]
 
 
 @pytest.mark.slow
+def test_a_move_of_the_workload_is_not_reported_as_a_faults(fencepost: Command) -> None:
+    topic = {"partitions": -1, "replication_factor": -1, "assignments": [[1, 2]], "configs": {}, "retry": True}
+    workload = [{"at": "500ms", "client": 0, "f": "create-topic", "key": name, **topic} for name in ("a", "b")]
+    workload += [{"at": "4s", "client": 0, "f": "reassign", "key": key, "replicas": [3]} for key in ("a-0", "b-0")]
+    Path("moves.json").write_text(json.dumps(workload))
+
+    def followed(line: str) -> list[str]:
+        out = fencepost("run", "--workload=moves.json", "--duration=8s", "--json", f"--fault={line}")[1]
+        (effect,) = json.loads(out)["fault_effects"]
+        return effect["followed"]
+
+    assert followed("reassign a-0 to 1,3") == []
+    assert followed("reassign a-0 to 2,3")[0].startswith("broker 2 led a-0")
+
+
+@pytest.mark.slow
 def test_a_stored_rolling_restart_only_reports_the_nodes_that_it_reached() -> None:
     fault = Fault("rolling-restart", at="2s", duration="1s", others="brokers", period="5s", asked=True)
     result = run(RunSpec(1, duration_us=4_000_000).with_schedule([fault]))
