@@ -155,6 +155,16 @@ def test_the_steps_leave_out_what_is_no_mistake_and_what_says_nothing_new() -> N
     assert rejoin[-1]["words"].count("FENCED_MEMBER_EPOCH") == 1
 
 
+@pytest.mark.soak
+def test_of_several_waiting_proposals_a_step_shows_its_own(monkeypatch, capsys, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    line = "--fault=power-loss brokers for 2s"
+    said = " ".join(in_process(monkeypatch, capsys)("run", "--kafka-version=4.4", line)[1].split())
+    proposal = re.search(r"proposed the ISR (\[.*?]) for \S+, then sent AlterPartition \(.*?new isr (\[.*?])", said)
+    assert proposal, said
+    assert proposal[1] == proposal[2]
+
+
 def test_the_id_of_the_bug_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     """The same mistake, patched into the model without a known bug, gets the same explanation."""
     result, violation = _explained("KAFKA-7164")

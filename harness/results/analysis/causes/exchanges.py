@@ -30,16 +30,30 @@ from fencepost.harness.results.analysis.history_index import (
     Remark,
     at,
     broker_of,
+    records_of,
 )
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.partition_names import split_partition
 from fencepost.histories.text.durations import rounded_duration, seconds
+from fencepost.model.protocol.controller import AlterPartitionRequest
 
 #: The number of a node's latest requests that are searched for the one that it is handling.
 _MAX_QUEUED = 50
 #: Of a series that is not steady, this many of the last requests may matter.
 _MAX_OF_SERIES = 30
+
+
+def _is_for_other_partition(request: Message, event: Event) -> bool:
+    """Whether a request proposes the ISR of a partition that an event is not about."""
+    proposal = request.content
+    if not isinstance(proposal, AlterPartitionRequest):
+        return False
+    changed = [(fields.get("topic_id"), fields.get("partition")) for _, fields in records_of(event)]
+    if isinstance(event, ev.AlterPartition):
+        changed.append((event.topic_id, int(split_partition(event.key)[1])))
+    return bool(changed) and (proposal.topic_id, proposal.partition) not in changed
 
 
 class Exchanges:
@@ -122,7 +136,7 @@ class Exchanges:
             response = self.response(request)
             return request.read_us == message.read_us if response is None else response.sent_step >= step
 
-        waiting = list(filter(is_waiting, queue))
+        waiting = [request for request in queue if is_waiting(request) and not _is_for_other_partition(request, event)]
         recorded = [
             self._history_index.events[index]
             for index in trace.events_of(step)
