@@ -146,8 +146,8 @@ def _with_named_fields(kind: str, words: list[str]) -> list[str]:
 
 
 def _value(name: str, text: str) -> Any:
-    if name == "replicas" and re.fullmatch(r"\d{1,9}(,\d{1,9})*", text):
-        return list(map(int, text.split(",")))
+    if name == "replicas" and re.fullmatch(r"\d{1,9}(,\d{1,9})*", ids := text.removeprefix("[").removesuffix("]")):
+        return list(map(int, ids.split(",")))
     if re.fullmatch(r"-?\d{1,18}", text) and name not in ("topic", "other"):
         return int(text)
     return {"true": True, "false": False}.get(text, text)

@@ -40,6 +40,7 @@ def read(line: str, *own: str) -> Fault:
         ("skew the clock of broker 1 back by 5s", "clock-skew broker 1 offset=-5s"),
         ("slow controller 101 from brokers by 5ms", "slow controller-101 others=brokers latency=5ms"),
         ("reassign orders-0 to brokers 2,3", "reassign-partition partition=orders-0 replicas=2,3"),
+        ("reassign orders-0 to brokers 2,3", "reassign-partition partition=orders-0 replicas=[2,3]"),
         ("unclean election for orders-0", "elect-leader partition=orders-0 election=unclean"),
         ("fail for 1s Produce with X on broker 1", "fail broker 1 request=Produce error=X duration=1s"),
     ],
