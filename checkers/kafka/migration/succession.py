@@ -37,5 +37,8 @@ class QuorumSuccession:
         """Yield the events before the last, without what the former quorum has decided."""
         for event in self._events[:-1]:
             is_of_host = event.type == FAULT or isinstance(event, (*PROCESS_EVENTS, ev.NodeConfigured))
-            if is_of_host or not (isinstance(event, _OF_METADATA) or event.node in self._header.controllers):
+            # A recorded heartbeat stands for all equal ones to that node, also in a later quorum.
+            is_heartbeat = isinstance(event, ev.ControllerRequest) and event.api == "heartbeat"
+            is_of_quorum = isinstance(event, _OF_METADATA) or event.node in self._header.controllers
+            if is_of_host or is_heartbeat or not is_of_quorum:
                 yield event

@@ -269,6 +269,9 @@ class RequestedRecords(BaseChecker):
 
     @handles()
     def _on_response(self, response: ev.ControllerResponse) -> None:
+        if response.request not in self._requests:
+            # After a rollback the quorum gets new checkers, and only the shared state has the earlier requests.
+            self._requests |= {one.request: one for one in self.state.timeline.all(ev.ControllerRequest)}
         request = self._requests[response.request]
         is_own = not self.header.is_migration or (response.node in self.header.controllers) != self._on_zookeeper
         if response.error is not None or not is_own or (answer := self._answer(request, response)) is None:
