@@ -57,10 +57,11 @@ def test_a_run_that_misses_its_deadline_leaves_its_stacks_and_logs(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr(pool, "Pool", pool.ThisProcess)
-    monkeypatch.setattr(one_run.RealJob, "limit_s", 20)
+    # On a busy machine it takes over 20 s to format the storage, and no server has a log until then.
+    monkeypatch.setattr(one_run.RealJob, "limit_s", 60)
     code, out, _ = in_process(monkeypatch, capfd)("real", "kafka", "--runs", "1", *ONE_NODE, "--duration", "5m")
     (folder,) = Path("store").glob("overdue-seed-1-*")
-    assert (code, "had not ended after 20 s" in out) == (2, True)
+    assert (code, "had not ended after 60 s" in out) == (2, True)
     assert "in real_run" in (folder / "stacks.txt").read_text()
     assert "in _supervise" not in (folder / "stacks.txt").read_text()
     assert list(folder.glob("*.log"))
