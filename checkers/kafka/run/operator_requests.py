@@ -9,7 +9,7 @@ A controller also holds elections by itself, so it must have got the request for
 """
 
 from fencepost.checkers.kafka.registers.refusals import INDEFINITE_ERRORS
-from fencepost.checkers.state.metadata_view import PartitionChange, PartitionMetadata
+from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionChange, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
@@ -150,7 +150,7 @@ def _target_of(partition: PartitionMetadata) -> list[int]:
 
 def _is_elected(election_type: str, before: PartitionMetadata, after: PartitionMetadata) -> bool:
     """Whether a change is an election of this type, and not a failover or the end of a reassignment."""
-    if after.leader in (before.leader, -1):
+    if after.leader in (before.leader, NO_LEADER):
         return False
     if election_type == "unclean":
         return not before.may_elect(after.leader)
