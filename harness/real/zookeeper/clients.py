@@ -137,8 +137,8 @@ class _ZooKeeperClient:
         """Run `work` in a new session. Return its result, or False if no session could be opened."""
         with ZooKeeperSession(servers, self._process, self._ensemble.recorder) as session:
             is_done = False
-            if credentials := session.connect(self.ended.is_set):
-                self._ensemble.sessions[self._host.node_id] = credentials
+            if session.connect(self.ended.is_set):
+                self._ensemble.sessions[self._host.node_id] = session
                 is_done = work(session)
             if session.lost.is_set():
                 self._expired[session.id] = None

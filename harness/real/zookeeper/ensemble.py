@@ -11,7 +11,7 @@ from fencepost.harness.real.hosts.host import Host, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.harness.real.zookeeper.session import Credentials, end_session
+from fencepost.harness.real.zookeeper.session import ZooKeeperSession
 from fencepost.histories.fault_traits import Trait
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
@@ -77,7 +77,7 @@ class Ensemble(RealCluster):
         self._configuration = {**CONFIGURATION, **kept, **_REQUIRED}
         self._states: dict[int, tuple[str, int]] = {}
         #: Client's node id -> its session.
-        self.sessions: dict[int, Credentials] = {}
+        self.sessions: dict[int, ZooKeeperSession] = {}
 
     @property
     def connect_string(self) -> str:
@@ -133,7 +133,7 @@ class Ensemble(RealCluster):
         return None if kind == "expire-session" else super().cannot(kind, node_id)
 
     def expire_session(self, node_id: int) -> bool:
-        return node_id in self.sessions and end_session(self.connect_string, self.sessions[node_id])
+        return node_id in self.sessions and self.sessions[node_id].expire(self.connect_string)
 
     # --- status and roles ---------------------------------------------------------------------------------------------
 

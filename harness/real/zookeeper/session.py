@@ -81,6 +81,9 @@ class ZooKeeperSession:
         self._process = process
         self._recorder = recorder
         self.id: int | None = None
+        self._credentials: Credentials | None = None
+        #: Held during each request, and while another connection ends the session.
+        self._in_use = threading.Lock()
         self._kazoo = KazooClient(
             servers,
             timeout=TIMEOUT_S,
@@ -105,17 +108,28 @@ class ZooKeeperSession:
         if state == KazooState.LOST:
             self.lost.set()
 
-    def connect(self, gives_up: Callable[[], bool]) -> Credentials | None:
-        """Wait for a session. Return the credentials with which another client can end it, or None after giving up."""
+    def connect(self, gives_up: Callable[[], bool]) -> bool:
+        """Wait for a session. Return False after giving up."""
         self._note(INVOKE, "connect", None)
         first = _first_session(self._kazoo)
         while not wait([first], 0.1).done:
             if gives_up():
                 self._note(FAIL, "connect", None, error="no server")
-                return None
-        self.id = first.result()[0]
+                return False
+        self._credentials = first.result()
+        self.id = self._credentials[0]
         self._note(OK, "connect", None, epochs={"session": self.id})
-        return first.result()
+        return True
+
+    def expire(self, servers: str) -> bool:
+        """End the session from another thread, through one of these servers. Return whether it was open.
+
+        The owner sends no request meanwhile, as in a real expiry. Each connection numbers its requests from 1, so a
+        server can mistake one for the other's. If that hits a sync, ZooKeeper 3.9.4 exits with "Committed proposal
+        cached out of order".
+        """
+        with self._in_use:
+            return self._credentials is not None and _end_session(servers, self._credentials)
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -181,9 +195,13 @@ class ZooKeeperSession:
         self, f: str, path: str, value: Any, epochs: dict[str, int], call: Callable[[], Any], changes: bool
     ) -> _Answer | None:
         """Send a request and record its outcome. Return None unless it succeeded."""
-        self._note(INVOKE, f, path, value, epochs=epochs or None)
         try:
-            answer = call().get(timeout=_ANSWER_S)
+            with self._in_use:
+                if self.lost.is_set():
+                    # kazoo would send it in a new session, which does not hold this one's lock.
+                    return None
+                self._note(INVOKE, f, path, value, epochs=epochs or None)
+                answer = call().get(timeout=_ANSWER_S)
         except (KazooException, RuntimeError, self._kazoo.handler.timeout_exception) as error:
             if isinstance(error, SessionExpiredError):
                 # kazoo checks for expiry only when it connects, and a server may keep an expired session's connection.
@@ -240,7 +258,7 @@ def _stat(answer: Any) -> ZnodeStat | None:
     return answer[1] if isinstance(answer, tuple) else None
 
 
-def end_session(servers: str, credentials: Credentials) -> bool:
+def _end_session(servers: str, credentials: Credentials) -> bool:
     """Close another client's session, which looks like an expiry to it. Return whether an open session was closed.
 
     The owner may take the session back before the close is sent. So the session counts as closed only when a server

@@ -26,8 +26,6 @@ _PATIENCE_S = 120
 _LIMIT_S = 600
 _SCHEDULE = [
     {"kind": "expire-session", "at": "500ms", "duration": "0s", "target": "client"},
-    # Both come first: a follower can exit by itself when its leader dies ("Committed proposal cached out of order"),
-    # and a later fault on its process would be skipped.
     {"kind": "power-loss", "at": "1s", "duration": "1s", "target": "node 201"},
     {"kind": "kill", "at": "1s", "duration": "1s", "target": "node 203"},
     {"kind": "isolate", "at": "3s", "duration": "2s", "target": "node 202"},
@@ -86,7 +84,7 @@ def real_run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, 
             out, err = process.communicate(timeout=_LIMIT_S)
         finally:
             process.kill()
-    assert process.returncode == 2, (out[-2000:], err)
+    assert process.returncode == 2, out + err
     assert _traces(folder) == before
     assert sorted(path.name for path in folder.iterdir()) == ["schedule.json", "store", "temporary", "zoo.cfg"]
     return folder, json.loads(out)

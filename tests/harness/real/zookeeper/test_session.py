@@ -1,6 +1,7 @@
 """Races at the end of a ZooKeeper session. Real servers show them only once in several hundred sessions."""
 
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from kazoo.client import KazooState
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 
 from fencepost.harness.real.zookeeper import session as sessions
-from fencepost.harness.real.zookeeper.session import ProcessId, ZooKeeperSession, end_session
+from fencepost.harness.real.zookeeper.session import ProcessId, ZooKeeperSession
 from fencepost.histories.recorder import Recorder
 
 OWN, OTHER = (1, b"own"), (2, b"other")
@@ -44,10 +45,28 @@ def give(monkeypatch: pytest.MonkeyPatch, given: list[Any], error: type[Exceptio
 def test_a_session_is_closed_until_another_one_is_given_for_it(
     monkeypatch: pytest.MonkeyPatch, given: list[Any], was_open: bool
 ) -> None:
-    left = list(given)
+    left = [OWN, *given]
     give(monkeypatch, left)
-    assert end_session("", OWN) == was_open
+    with ZooKeeperSession("", ProcessId(0, 1), Recorder()) as session:
+        assert session.connect(lambda: False)
+        assert session.expire("") == was_open
     assert not left
+
+
+def test_the_owner_sends_nothing_during_or_after_the_expiry(monkeypatch: pytest.MonkeyPatch) -> None:
+    give(monkeypatch, [OWN])
+    recorder = Recorder()
+    with ZooKeeperSession("", ProcessId(0, 1), recorder) as session, ThreadPoolExecutor(1) as owner:
+
+        def end_session(*_: object) -> bool:
+            wait([owner.submit(session.write, "/a", 1)], timeout=0.05)
+            session.lost.set()
+            return True
+
+        monkeypatch.setattr(sessions, "_end_session", end_session)
+        assert session.connect(lambda: False)
+        assert session.expire("")
+    assert {event.f for event in recorder.events} == {"connect", "close"}
 
 
 @pytest.mark.parametrize(("error", "is_over"), [(SessionExpiredError, True), (ConnectionLoss, False)])
@@ -57,6 +76,6 @@ def test_an_error_can_show_that_the_session_has_expired(
     give(monkeypatch, [OWN], error)
     recorder = Recorder()
     with ZooKeeperSession("", ProcessId(0, 1), recorder) as session:
-        assert session.connect(lambda: False) == OWN
+        assert session.connect(lambda: False)
         assert session.write("/a", 1) is None
     assert any(event.f == "close" for event in recorder.events) == is_over
