@@ -70,12 +70,20 @@ class RunWriter:
     store: the directory of all runs; created if it is missing.
     name: such as `kraft-7`. If a different run has that name, `kraft-7-2` and so on is used.
     is_earlier: returns whether this run replaces the run in a directory; by default, if the specs are equal.
+    can_replay: False if the spec may not give the same history again. An earlier INVALID run is then never replaced.
     Raises StoreError if something cannot be written.
     """
 
     def __init__(
-        self, store: Path, name: str, spec: dict[str, Any], is_earlier: Callable[[Path], bool] | None = None
+        self,
+        store: Path,
+        name: str,
+        spec: dict[str, Any],
+        is_earlier: Callable[[Path], bool] | None = None,
+        *,
+        can_replay: bool = True,
     ) -> None:
+        self._can_replay = can_replay
         self._store = store
         self._spec_text = _pretty(spec)
         self._name = name
@@ -123,7 +131,7 @@ class RunWriter:
 
     def _may_replace(self, directory: Path) -> bool:
         """Return whether the directory has the earlier run, and no file of the user under a name that a run needs."""
-        if not self._is_earlier(directory):
+        if not self._is_earlier(directory) or (not self._can_replay and _may_have_failed(directory)):
             return False
         logs = directory / LOGS
         if _has_server_logs(directory) and (logs.is_symlink() or logs.is_file()):
@@ -209,6 +217,14 @@ def _delete_run_files(directory: Path) -> None:
     for name in _SIGNATURES:
         with contextlib.suppress(OSError):
             (directory / name).unlink()
+
+
+def _may_have_failed(directory: Path) -> bool:
+    """Return whether a stored run is INVALID, or its verdict cannot be read."""
+    try:
+        return bool(read_json(directory / RESULTS)["verdict"] == "invalid")
+    except (InputError, KeyError, TypeError):
+        return True
 
 
 def _has_server_logs(directory: Path) -> bool:

@@ -278,3 +278,14 @@ def test_a_file_is_refused_as_a_run_directory_with_a_hint(tmp_path):
     (tmp_path / "history.edn").touch()
     with pytest.raises(InputError, match="a file, not a run directory; `fencepost check --model NAME` checks"):
         run_file(tmp_path / "history.edn", HISTORY)
+
+
+@pytest.mark.parametrize(
+    ("can_replay", "verdict", "name"), [(False, "invalid", "run-2"), (False, "valid", "run"), (True, "invalid", "run")]
+)
+def test_a_failure_that_cannot_be_replayed_is_kept(tmp_path, can_replay, verdict, name):
+    for each in (verdict, "valid"):
+        with RunWriter(tmp_path, "run", {}, can_replay=can_replay) as writer:
+            writer.history(HEADER, some_events())
+            directory = writer.finish({"verdict": each}, "fencepost replay")
+    assert directory.name == name

@@ -153,7 +153,11 @@ class ApplicationResult:
         kept = report if with_records else without_records(report)
         try:
             with RunWriter(
-                store, f"{name}-{run.spec.seed}", run.spec.to_data(), partial(_has_identity, identity)
+                store,
+                f"{name}-{run.spec.seed}",
+                run.spec.to_data(),
+                partial(_has_identity, identity),
+                can_replay=self._execution.is_simulated,
             ) as writer:
                 writer.history(run.header, run.events)
                 files = dict(self._record.clock.files) | {RECORDING: partial(write_recording, self.recording)}
