@@ -153,7 +153,7 @@ def test_the_how_to(tmp_path: Path) -> None:
     if not _has_a_session_gone_back(events):
         check.append("VALID ... model versioned-register ...")
         if any(event.f == "kill" and event.error is not None for event in events):
-            run.append("UNKNOWN ... faults io-error skipped fault 1 kill ... is down already ...")
+            run.append("UNKNOWN ... skipped fault 1 kill ... is down already ...")
         else:
             run.append("VALID ... 2 faults in ...")
     assert_as_shown(steps, {"forgotten-disk-error": run, "fencepost check": check})
