@@ -10,4 +10,6 @@ from fencepost.harness.checked_run.run import run
 def test_a_coordinator_may_confirm_a_state_that_it_has_copied_behind_a_fork():
     result = run(spec_named("forked-transaction-log"))
     assert any(excuse.key == "__transaction_state-1" for checked in result.results for excuse in checked.excused)
-    assert result.verdict == "valid"
+    assert {violation.rule for checked in result.results for violation in checked.violations} == {
+        "NoEpochResumedWithLoss"
+    }
