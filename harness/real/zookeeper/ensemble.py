@@ -2,6 +2,7 @@
 
 import re
 import socket
+import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, ClassVar, NamedTuple
@@ -11,6 +12,7 @@ from fencepost.harness.real.hosts.host import Host, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.system.deadlines import still_running
 from fencepost.harness.real.zookeeper.session import ZooKeeperSession
 from fencepost.histories.fault_traits import Trait
 from fencepost.model.configuration.shape import Shape
@@ -40,6 +42,7 @@ _HOST_SPECIFIC = re.compile(
     r"dynamicConfigFile|sslQuorum|portUnification"
 )
 _ANSWER_S = 0.5
+_EXPIRY_S = 10.0
 _STATES = {"leader": "leading", "follower": "following", "observer": "following"}
 
 
@@ -78,6 +81,7 @@ class Ensemble(RealCluster):
         self._states: dict[int, tuple[str, int]] = {}
         #: Client's node id -> its session.
         self.sessions: dict[int, ZooKeeperSession] = {}
+        self._expiries: list[threading.Thread] = []
 
     @property
     def connect_string(self) -> str:
@@ -133,7 +137,28 @@ class Ensemble(RealCluster):
         return None if kind == "expire-session" else super().cannot(kind, node_id)
 
     def expire_session(self, node_id: int) -> bool:
-        return node_id in self.sessions and self.sessions[node_id].expire(self.connect_string)
+        """Begin to end a client's session. The fault counts as injected only once a server has confirmed the end."""
+        if node_id in self.sessions:
+            # The fault's event is recorded after this call.
+            self.clock.schedule(0, self._begin_expiry, node_id, len(self.recorder.events))
+        return node_id in self.sessions
+
+    def _begin_expiry(self, node_id: int, from_index: int) -> None:
+        session, events = self.sessions[node_id], self.recorder.events[from_index:]
+        fault = next(event.index for event in events if event.f == "expire-session" and event.node == node_id)
+        self.recorder.amend_fault(fault, "the session had ended already, or no server answered")
+
+        def expire() -> None:
+            if session.expire(self.connect_string):
+                self.recorder.amend_fault(fault, None)
+
+        # Without a quorum that takes seconds, in which other faults must begin and end.
+        self._expiries.append(threading.Thread(target=expire, name="expiry", daemon=True))
+        self._expiries[-1].start()
+
+    def restore(self) -> None:
+        """Wait for the sessions that are still being ended."""
+        still_running(self._expiries, _EXPIRY_S)
 
     # --- status and roles ---------------------------------------------------------------------------------------------
 
