@@ -6,6 +6,7 @@ import shutil
 import time
 from collections.abc import Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from fencepost.harness.real.system import linux
 
@@ -15,6 +16,13 @@ _SIZE = "size=80%"
 _WRITTEN_BACK_S = 3.0
 
 
+class _Extent(NamedTuple):
+    """How far a file has been written, and its size. Between them are zeros, as in ZooKeeper's preallocated log."""
+
+    written_bytes: int
+    size_bytes: int
+
+
 class MountedDisk:
     """A disk mounted at `folder`. Without namespaces it is an ordinary folder, which cannot be filled."""
 
@@ -22,7 +30,8 @@ class MountedDisk:
         self.folder = folder
         self._hidden = folder.with_name(f"{folder.name}.gone")
         self._initial = folder.with_name(f"{folder.name}.first")
-        self._synced_sizes: dict[int, int] = {}
+        #: inode -> its extent at the last `mark_synced`
+        self._marked: dict[int, _Extent] = {}
         folder.mkdir()
         if mounts:
             linux.mount("tmpfs", str(folder), options=_SIZE)
@@ -52,19 +61,24 @@ class MountedDisk:
 
     def mark_synced(self) -> None:
         """Treat all current data as synced, so that it survives a power loss."""
-        self._synced_sizes = {stat.st_ino: stat.st_size for stat in self._files().values()}
+        self._marked = {
+            stat.st_ino: _Extent(_written_bytes(file, stat.st_size), stat.st_size)
+            for file, stat in self._files().items()
+        }
 
     def lose_unsynced(self, synced: Mapping[int, int]) -> None:
-        """Simulate a power loss: truncate each file to its size at the last fsync or `mark_synced`.
+        """Simulate a power loss: drop what was appended to each file since its last fsync or `mark_synced`.
 
         A file that was not written recently stays whole, because the kernel would have written it back.
         synced: see `PreloadFaults.synced`.
         """
         written_back = time.time() - _WRITTEN_BACK_S
         for file, stat in self._files().items():
-            end = synced.get(stat.st_ino, self._synced_sizes.get(stat.st_ino, 0))
-            if end < stat.st_size and stat.st_mtime > written_back:
-                os.truncate(file, end)
+            end = synced.get(stat.st_ino)
+            kept = self._marked.get(stat.st_ino, _Extent(0, 0)) if end is None else _Extent(end, end)
+            if kept.written_bytes < stat.st_size and stat.st_mtime > written_back:
+                os.truncate(file, kept.written_bytes)
+                os.truncate(file, min(kept.size_bytes, stat.st_size))
 
     def _files(self) -> dict[Path, os.stat_result]:
         """Return the status of each file, except those that a running server renames or deletes meanwhile."""
@@ -95,3 +109,14 @@ class MountedDisk:
         destination.mkdir(exist_ok=True)
         for entry in list(source.iterdir()):
             shutil.move(entry, destination / entry.name)
+
+
+def _written_bytes(path: Path, size_bytes: int) -> int:
+    """Return the length of a file without the zeros at its end. The file must have been written from its start."""
+    try:
+        with path.open("rb", buffering=0) as file:
+            # Kafka's index files are large, and mostly a hole.
+            before_hole = min(size_bytes, file.seek(0, os.SEEK_HOLE))
+            return len(os.pread(file.fileno(), before_hole, 0).rstrip(b"\0"))
+    except OSError:  # it is empty, or a running server has renamed it
+        return size_bytes

@@ -20,6 +20,19 @@ def test_a_power_loss_drops_only_what_was_written_after_the_sync(tmp_path: Path)
     assert log.read_text() == "synced"
 
 
+@pytest.mark.parametrize("size_bytes", [100, 1 << 20])
+def test_a_power_loss_drops_the_writes_into_a_preallocated_file(tmp_path: Path, size_bytes: int) -> None:
+    disk = MountedDisk(tmp_path / "disk", mounts=False)
+    log = disk.folder / "log.1"
+    with log.open("wb", buffering=0) as file:
+        file.write(b"synced\0")
+        os.pwrite(file.fileno(), b"\0", size_bytes - 1)
+        disk.mark_synced()
+        file.write(b"unsynced")
+    disk.lose_unsynced({})
+    assert log.read_bytes() == b"synced".ljust(size_bytes, b"\0")
+
+
 def test_a_running_server_may_rename_a_file_during_the_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disk = MountedDisk(tmp_path / "disk", mounts=False)
     log, temporary = disk.folder / "0.log", disk.folder / "partition.metadata.tmp"
