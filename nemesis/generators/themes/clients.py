@@ -16,9 +16,10 @@ def _member(opening: Opening, group: str, instance: str | None = None) -> Op:
     return Op("poll", group=group, topics=[topic_of(opening.timing.partitions[0])], instance=instance)
 
 
-def _hold_commit(opening: Opening, client: int, member: Op, duration_us: int) -> None:
-    opening.hold("OffsetCommitRequest", duration_us, node(FIRST_CLIENT_ID + client))
+def _hold_commit(opening: Opening, client: int, member: Op, duration_us: int) -> str:
+    held = opening.hold("OffsetCommitRequest", duration_us, node(FIRST_CLIENT_ID + client))
     opening.perform(client, member | Op("commit-offsets"))
+    return held
 
 
 def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
@@ -36,10 +37,11 @@ def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
         for client, member in ((1, expiring), (2, static), *[(4, modern)] * has_member_epochs):
             opening.perform(client, member)
         opening.wait(3)
-    # The heartbeats wait behind the commit.
     late_us = max(timing.client_session_us, timing.broker_request_timeout_us) + 12 * beat_us
     end_us = opening.now_us + late_us + 5 * beat_us * has_member_epochs
-    _hold_commit(opening, 1, expiring, timing.client_session_us + 2 * beat_us)
+    held = _hold_commit(opening, 1, expiring, timing.client_session_us + 2 * beat_us)
+    # Its heartbeats would keep the member in its group.
+    opening.inject(Fault("pause", timing.client_session_us + beat_us, target=hit_by(held)), after(held))
     _hold_commit(opening, 2, static, 2 * beat_us)
     if has_member_epochs:
         opening.hold("OffsetCommitRequest", late_us, node(FIRST_CLIENT_ID + 4))

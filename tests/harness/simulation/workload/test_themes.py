@@ -56,6 +56,17 @@ def test_a_theme_alone_reaches_its_fencing_checks(mode, theme):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_a_commit_arrives_after_its_member_was_removed(mode):
+    execution = Execution(themed(Theme.CONSUMER, mode))
+    execution.run_until(8_000_000)
+    events = [event for event in execution.recorder.events if event.key == "expiring"]
+    commits = {event.request for event in events if event.f == "group-request" and event.api == "commit"}
+    responses = [event for event in events if event.f == "group-response" and event.request in commits]
+    assert [response.error for response in responses] == ["UNKNOWN_MEMBER_ID"]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("turn", [0, *(pytest.param(turn, marks=pytest.mark.soak) for turn in (1, 2))])
 @pytest.mark.parametrize(
     ("bug", "mode", "theme"),
