@@ -2,7 +2,6 @@
 
 import json
 from dataclasses import replace
-from itertools import filterfalse
 from pathlib import Path
 
 import pytest
@@ -131,30 +130,13 @@ def test_any_cluster_option_turns_the_variation_off(
 
 @pytest.mark.soak
 def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencepost: Command, tmp_path: Path) -> None:
-    def has_generated(seed: int) -> bool:
-        return "eligible.leader.replicas.enable" in with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties
-
-    for release, seed in (
-        ("4.1", next(filter(has_generated, SEEDS))),
-        ("4.0", next(filterfalse(has_generated, SEEDS))),
-    ):
-        fencepost(
-            "campaign",
-            "--branches=0",
-            "--bug",
-            "KAFKA-13959",
-            "--first",
-            seed,
-            "--seeds",
-            1,
-            "--duration",
-            "1s",
-            "--no-shrink",
-            "--jobs",
-            1,
-            "--store",
-            tmp_path,
-        )
-        page = (tmp_path / f"kraft-KAFKA-13959-{seed}" / "report.html").read_text()
+    options = "--branches=0 --bug=KAFKA-13959 --seeds=8 --duration=1s --no-shrink --jobs=1"
+    fencepost("campaign", *options.split(), "--store", tmp_path)
+    releases = set()
+    for report in tmp_path.glob("*/report.html"):
+        page, settings = report.read_text(), json.loads(report.with_name("spec.json").read_text())["properties"]
+        release = settings.get(KAFKA_VERSION, "4.0")
+        releases.add(release)
         assert f"Kafka {release}, " in page
-        assert ("eligible.leader.replicas.enable=true" in page) == (release == "4.1")
+        assert all(f"{name}={settings[name]}" in page for name in settings.keys() & SERVER_RANGES["kraft"])
+    assert releases == {"4.0", NEWEST.name}
