@@ -72,7 +72,6 @@ class ProcessId:
 class ZooKeeperSession:
     """One ZooKeeper session, which records its requests. Use it as a context manager.
 
-    id: ZooKeeper's session id, once connected.
     lost: set when the client learns that the session has expired.
     """
 
@@ -80,7 +79,6 @@ class ZooKeeperSession:
         self.lost = threading.Event()
         self._process = process
         self._recorder = recorder
-        self.id: int | None = None
         self._credentials: Credentials | None = None
         #: Held during each request, and while another connection ends the session.
         self._in_use = threading.Lock()
@@ -93,6 +91,11 @@ class ZooKeeperSession:
             connection_retry=KazooRetry(max_tries=-1, delay=0.05, backoff=1, max_jitter=0.5),
         )
         self._kazoo.add_listener(self._on_state)
+
+    @property
+    def id(self) -> int | None:
+        """ZooKeeper's session id, once connected."""
+        return None if self._credentials is None else self._credentials[0]
 
     def __enter__(self) -> "ZooKeeperSession":
         return self
@@ -117,8 +120,7 @@ class ZooKeeperSession:
                 self._note(FAIL, "connect", None, error="no server")
                 return False
         self._credentials = first.result()
-        self.id = self._credentials[0]
-        self._note(OK, "connect", None, epochs={"session": self.id})
+        self._note(OK, "connect", None, epochs={"session": self._credentials[0]})
         return True
 
     def expire(self, servers: str) -> bool:

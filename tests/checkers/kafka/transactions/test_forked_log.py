@@ -13,3 +13,4 @@ def test_a_coordinator_may_confirm_a_state_that_it_has_copied_behind_a_fork():
     assert {violation.rule for checked in result.results for violation in checked.violations} == {
         "NoEpochResumedWithLoss"
     }
+    assert "unknown" not in {checked.verdict for checked in result.results}

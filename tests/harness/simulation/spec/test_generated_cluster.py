@@ -138,5 +138,7 @@ def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencep
         release = settings.get(KAFKA_VERSION, "4.0")
         releases.add(release)
         assert f"Kafka {release}, " in page
-        assert all(f"{name}={settings[name]}" in page for name in settings.keys() & SERVER_RANGES["kraft"])
+        generated = settings.keys() & SERVER_RANGES["kraft"]
+        assert generated
+        assert all(f"{name}={settings[name]}" in page for name in generated)
     assert releases == {"4.0", NEWEST.name}
