@@ -1,6 +1,7 @@
 """Maps a group or a transactional id to its coordinator's partition. Clients, brokers and checkers all use this."""
 
 from functools import lru_cache
+from typing import Final, Literal
 
 OFFSETS_TOPIC = "__consumer_offsets"
 TRANSACTIONS_TOPIC = "__transaction_state"
@@ -8,6 +9,12 @@ SHARE_TOPIC = "__share_group_state"
 INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC)
 #: In a history, the key of a share group's record in __consumer_offsets begins with this.
 SHARE_GROUP_PREFIX = "share:"
+
+#: How a negative hash becomes a partition. Kafka negates it. Runs that were stored without the name of their formula
+#: have masked its sign bit.
+CoordinatorHash = Literal["absolute", "masked"]
+ABSOLUTE: Final = "absolute"
+MASKED: Final = "masked"
 
 
 def java_hash(text: str) -> int:
@@ -20,6 +27,10 @@ def java_hash(text: str) -> int:
 
 
 @lru_cache(maxsize=1024)
-def group_partition(group_id: str, partitions: int) -> int:
-    """Return the group's partition: the hash of its id without the sign bit, modulo the number of partitions."""
-    return (java_hash(group_id) & 0x7FFFFFFF) % partitions
+def group_partition(group_id: str, partitions: int, formula: CoordinatorHash = ABSOLUTE) -> int:
+    """Return the partition of a group, a transactional id or a share-partition's key.
+
+    Kafka's three coordinators compute `Utils.abs(id.hashCode()) % partitions`, where the lowest integer becomes 0.
+    """
+    value = java_hash(group_id)
+    return ((value if formula == MASKED else abs(value)) & 0x7FFFFFFF) % partitions

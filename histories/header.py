@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Literal, Self, dataclass_transform
 
+from fencepost.histories.group_partitions import MASKED, CoordinatorHash
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.tiered_storage import TIERED_BROKERS
 
@@ -145,6 +146,8 @@ class Header(_TypedObject):
     racks: Mapping[str, Sequence[int]] = _NOTHING
     #: The replicas that the spec has pinned for the partitions of some topics.
     assignments: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
+    #: The formula that gives a group or a transactional id its partition.
+    coordinator_hash: CoordinatorHash = MASKED
     #: The configuration, in Kafka's names and units.
     properties: Mapping[str, str] = _NOTHING
     topic_config: Mapping[str, str] = _NOTHING

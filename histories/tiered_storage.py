@@ -2,7 +2,7 @@
 
 from enum import IntEnum
 
-from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.group_partitions import MASKED, group_partition
 
 REMOTE_METADATA_TOPIC = "__remote_log_metadata"
 #: The settings that switch it on for the brokers, and for one topic.
@@ -33,5 +33,8 @@ def is_on(value: object) -> bool:
 
 
 def metadata_partition(partition: str, partitions: int) -> int:
-    """Return which of the metadata topic's partitions has the segments of a partition such as `orders-0`."""
-    return group_partition(partition, partitions)
+    """Return which of the metadata topic's partitions has the segments of a partition such as `orders-0`.
+
+    Kafka hashes the topic's random id, so any partition can be the one. The model hashes the name.
+    """
+    return group_partition(partition, partitions, MASKED)

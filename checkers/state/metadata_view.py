@@ -226,6 +226,7 @@ class MetadataView(EventRouter):
         self._has_zookeeper = bool(header.zookeepers)
         self.on_zookeeper: dict[int, bool] = {}
         self._properties = header.properties
+        self._coordinator_hash = header.coordinator_hash
         self._topic_names: dict[str, str] = {}
         self._topic_partitions: dict[str, dict[str, None]] = {}
         self._known_brokers: dict[int, None] = {}
@@ -260,7 +261,7 @@ class MetadataView(EventRouter):
     def home(self, topic: str, owner: str) -> str:
         """Return the partition of an internal topic that stores a group or an id; the topic, if it does not exist."""
         partitions = sum(topic_of(name) == topic for name in self.partitions)
-        return f"{topic}-{group_partition(owner, partitions)}" if partitions else topic
+        return f"{topic}-{group_partition(owner, partitions, self._coordinator_hash)}" if partitions else topic
 
     def fewest_replicas(self, name: str, partition_epoch: int) -> int:
         """Return the fewest replicas that a partition has had in that partition epoch or since.

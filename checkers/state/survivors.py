@@ -168,7 +168,9 @@ class Survivors:
         keys = {
             seen.key for seen in self._state.timeline.all(ev.LeaderSeen) if topic_of(seen.key) == TRANSACTIONS_TOPIC
         }
-        return f"{TRANSACTIONS_TOPIC}-{group_partition(transactional_id, len(keys))}" if keys else TRANSACTIONS_TOPIC
+        if not keys:
+            return TRANSACTIONS_TOPIC
+        return f"{TRANSACTIONS_TOPIC}-{group_partition(transactional_id, len(keys), self._header.coordinator_hash)}"
 
     def stuck_transaction(self, transactional_id: str, *places: str) -> Cause:
         """Explain why an id cannot go on: it needs its coordinator, the partitions of its last state, and `places`."""

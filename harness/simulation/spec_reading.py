@@ -15,6 +15,7 @@ from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import ABSOLUTE, MASKED
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.user_rule import UserRule
 from fencepost.histories.values import (
@@ -72,6 +73,8 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         faults=reader.take("faults", _LIST_OR_NULL, None),
         # Whether every latency is its minimum instead of random.
         steady=reader.take("steady", BOOLEAN, False),
+        # A spec that was stored without the formula aims its faults at the partitions of the earlier one.
+        coordinator_hash=reader.take("coordinator_hash", one_of(ABSOLUTE, MASKED), MASKED),
         # The file or option from which each property came.
         sources=reader.take("sources", OBJECT_OF_TEXTS, {}),
         producer_properties=reader.take("producer_properties", OBJECT_OF_TEXTS, {}),

@@ -116,7 +116,10 @@ class TransactionVerifier:
         image = self._hosted.image
         topic_id = image.topics.get(TRANSACTIONS_TOPIC, "")
         count = image.partition_counts.get(topic_id, 0)
-        state = image.partitions.get((topic_id, group_partition(transactional_id, count))) if count else None
+        if not count:
+            return -1
+        index = group_partition(transactional_id, count, self._config.coordinator_hash)
+        state = image.partitions.get((topic_id, index))
         return -1 if state is None else state.leader
 
     def _on_response(self, response: AddPartitionsToTxnResponse | None, question: _Question) -> None:

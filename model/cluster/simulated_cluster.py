@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import fields
 from typing import Any, NamedTuple, cast
 
+from fencepost.histories.group_partitions import CoordinatorHash
 from fencepost.histories.header import FIRST_CLIENT_ID, OPERATORS_PROCESS, Header, TimingName
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.recorder import Recorder
@@ -81,6 +82,7 @@ class SimulatedCluster(DiskFaults):
         self.client_ids = shape.client_ids()
         self.servers: dict[int, Any] = {}
         self._store = RemoteStore(self.simulation, self.network) if config.remote_storage_enable else None
+        self.coordinator_hash: CoordinatorHash = config.coordinator_hash
         self.stores = () if self._store is None else (self._store.node_id,)
         #: Set if real clients connect; see `nemesis.core.cluster.ProtocolFaults`.
         self.protocol_faults: Any = None

@@ -11,6 +11,7 @@ failovers.
 from dataclasses import Field, dataclass, field
 from typing import Any
 
+from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
 from fencepost.histories.vocabulary import BYTES_PER_RECORD as BYTES_PER_RECORD
 
 #: Kafka's value for "never": Long.MAX_VALUE.
@@ -169,6 +170,7 @@ class KafkaConfig:
     log_directories: int = _number("fencepost.log.directories", 1, low=1)
     metadata_log_directory: int = _number("fencepost.metadata.log.directory", 0, low=-1)
     # Consumer groups
+    masks_coordinator_hash: bool = _flag("fencepost.coordinator.hash.masked", False)
     offsets_topic_num_partitions: int = _number("offsets.topic.num.partitions", 50, 3, low=1)
     offsets_topic_replication_factor: int = _number("offsets.topic.replication.factor", 3, low=1)
     offsets_commit_timeout_us: int = _ms("offsets.commit.timeout.ms", 5000, 500, low=1)
@@ -240,6 +242,11 @@ class KafkaConfig:
     partition_metadata_work_us: int = _us("fencepost.work.partition.metadata.us")
     replica_role_work_us: int = _us("fencepost.work.replica.role.us")
     controller_znode_work_us: int = _us("fencepost.work.controller.znode.us")
+
+    @property
+    def coordinator_hash(self) -> CoordinatorHash:
+        """The formula that gives a group or a transactional id its partition."""
+        return MASKED if self.masks_coordinator_hash else ABSOLUTE
 
     @property
     def segment_us(self) -> int:

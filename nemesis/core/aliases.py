@@ -205,7 +205,6 @@ ROLE_ALIASES: dict[str, tuple[str, ...]] = {
     "zk": ("zookeeper",),
     "zk-leader": ("zookeeper-leader",),
     "zk-follower": ("zookeeper-follower",),
-    "group-coordinator": ("coordinator",),
     "producer": ("client",),
     "consumer": ("client",),
     "last": ("previous",),

@@ -6,6 +6,7 @@ All network partitions are built from `cut` and `uncut` of directed links.
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Protocol
 
+from fencepost.histories.group_partitions import CoordinatorHash
 from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 
@@ -66,6 +67,10 @@ class Cluster(Protocol):
     @property
     def racks(self) -> Mapping[int, str]:
         """The rack of each node that has one."""
+
+    @property
+    def coordinator_hash(self) -> CoordinatorHash:
+        """The formula that gives a group or a transactional id its partition."""
 
     @property
     def recorder(self) -> Recorder: ...

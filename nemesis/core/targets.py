@@ -35,6 +35,7 @@ ROLES = {
     "follower": "a follower of the partition",
     "replica": "the leader or a follower of the partition",
     "coordinator": "the leader of that partition of __consumer_offsets",
+    "group-coordinator": "the coordinator of that group; also as `coordinator GROUP`",
     "transaction-coordinator": "the coordinator of that id",
     "node": "the node with that id; also as `broker 2`, `client 0`",
     "rack": "all servers of the rack (`broker.rack`) at once",
@@ -54,6 +55,7 @@ ROLE_NEEDS = {
     "struck": "name",
     "rack": "rack",
     "plugin": "function",
+    "group-coordinator": "group",
     "transaction-coordinator": "transactional_id",
 }
 #: The role `node` can have one of these as its `type`, so that "controller 1" never hits broker 1.
@@ -61,7 +63,7 @@ NODE_TYPES = ("broker", "controller", "zookeeper", "client")
 #: The counts that depend on how many nodes have the role. A minority is the largest one.
 SHARES = ("all", "majority", "minority")
 _COUNTABLE = (*NODE_TYPES, "server", "standby-controller", "zookeeper-follower", "follower", "replica", "plugin")
-#: The most partitions of __transaction_state that a target can count.
+#: The most partitions of a coordinators' topic that a target can count.
 _MAX_PARTITIONS = 10_000
 
 
@@ -109,6 +111,8 @@ def _check_member(data: Any) -> str | None:
         is_node_type = role == "node" and name == "type" and data[name] in NODE_TYPES
         if name not in ("role", "but", "count", needed) and not is_node_type:
             return f"the role {role} has no field {name!r}; take it out"
+    if role == "coordinator" and needed not in data:
+        return 'coordinator needs a group, such as "coordinator billing"'
     if needed is not None and needed not in data:
         example = {
             "partition": "orders-0",
@@ -116,6 +120,7 @@ def _check_member(data: Any) -> str | None:
             "name": "the name of a fault",
             "rack": "north",
             "function": "shortest_log",
+            "group": "billing",
             "transactional_id": "txn-0",
         }[needed]
         return f'{role} needs {"an" if needed == "id" else "a"} {needed}, such as "{role} {example}"'
@@ -126,6 +131,7 @@ def _check_member(data: Any) -> str | None:
         ("but", str, "the name of a fault"),
         ("rack", str, "a rack's name"),
         ("function", str, "the name of a plugin's target"),
+        ("group", str, "a text"),
         ("transactional_id", str, "a text"),
     ):
         if name in data and (not isinstance(data[name], kind) or isinstance(data[name], bool)):
@@ -240,7 +246,9 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
     if role in ("leader", "coordinator"):
         return cluster.leaders_of(target["partition"])
     if role == "transaction-coordinator":
-        return _transaction_coordinators(target["transactional_id"], cluster)
+        return _coordinators(TRANSACTIONS_TOPIC, target["transactional_id"], cluster)
+    if role == "group-coordinator":
+        return _coordinators(OFFSETS_TOPIC, target["group"], cluster)
     if role == "follower":
         leaders = cluster.leaders_of(target["partition"])
         return sorted(node for node in cluster.replicas_of(target["partition"]) if node not in leaders)
@@ -257,11 +265,11 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
     return sorted(by_kind.get(str(role), ()))
 
 
-def _transaction_coordinators(transactional_id: str, cluster: Cluster) -> list[int]:
-    """Return the leaders of the id's partition of __transaction_state. Empty until that topic exists."""
-    missing = (index for index in range(_MAX_PARTITIONS) if not cluster.replicas_of(f"{TRANSACTIONS_TOPIC}-{index}"))
+def _coordinators(topic: str, owner: str, cluster: Cluster) -> list[int]:
+    """Return the leaders of the partition that stores a group or a transactional id. Empty until its topic exists."""
+    missing = (index for index in range(_MAX_PARTITIONS) if not cluster.replicas_of(f"{topic}-{index}"))
     count = next(missing, _MAX_PARTITIONS)
-    return cluster.leaders_of(f"{TRANSACTIONS_TOPIC}-{group_partition(transactional_id, count)}") if count else []
+    return cluster.leaders_of(f"{topic}-{group_partition(owner, count, cluster.coordinator_hash)}") if count else []
 
 
 def resolve(

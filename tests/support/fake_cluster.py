@@ -14,6 +14,7 @@ class FakeCluster:
     brokers = (1, 2, 3)
     zookeepers: tuple[int, ...] = ()
     stores: tuple[int, ...] = ()
+    coordinator_hash = "absolute"
     client_ids = (1001, 1002)
 
     def __init__(self) -> None:

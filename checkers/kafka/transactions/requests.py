@@ -137,7 +137,8 @@ class TransactionRequests(ExchangeChecker):
         if request.group is None:
             return {*request.partitions}
         home, count = self.state.metadata.home(OFFSETS_TOPIC, request.group), self._offsets_partitions
-        return {f"{home}-{group_partition(request.group, count)}" if home == OFFSETS_TOPIC else home}
+        index = group_partition(request.group, count, self.header.coordinator_hash)
+        return {f"{home}-{index}" if home == OFFSETS_TOPIC else home}
 
     # --- states ---------------------------------------------------------------------------------------------------
 

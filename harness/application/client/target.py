@@ -20,7 +20,6 @@ from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.cases import Row, SweepCase
 from fencepost.harness.application.sweep.target import StepFault
 from fencepost.harness.wire.broker.census import Tallies
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.vocabulary import LeaderStart
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -86,8 +85,7 @@ class RoleTarget:
         """The fault targets for the brokers that the client depends on, such as its leader and its coordinator."""
         by_name = {"leader": f"leader {WORK_TOPICS[self.role]}-0"}
         if self.role in GROUPS:
-            partitions = int(self.watched.run.header.properties["offsets.topic.num.partitions"])
-            by_name["coordinator"] = f"coordinator {OFFSETS_TOPIC}-{group_partition(GROUPS[self.role], partitions)}"
+            by_name["coordinator"] = f"group-coordinator {GROUPS[self.role]}"
         if self.role is Role.PIPELINE:
             by_name["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
         return by_name

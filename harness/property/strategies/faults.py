@@ -30,6 +30,7 @@ from fencepost.harness.simulation.spec.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.modes import Mode
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
@@ -61,7 +62,6 @@ _ROUNDS = 2
 FAILOVER_SHARE = 0.7
 #: Their lengths come from a seeded stream. The other choice lets shrinking make them short.
 _KEEPS_LENGTHS = 0.99
-_OFFSETS_PARTITION = f"{OFFSETS_TOPIC}-0"
 #: The targets other than a partition's replicas.
 _ROLES = ("broker", "broker", "active-controller", "standby-controller", "client")
 #: The possible values of a trigger's `count`.
@@ -88,8 +88,17 @@ class GeneratedTarget(dict[str, Any]):
 
 def targets(mode: Mode = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStrategy[dict[str, Any]]:
     """Generate a fault's target: a role, which is resolved to a node when the fault is injected."""
+    return _targets(mode, _on_topics(timing_of(RunSpec(0, mode)), topics).partitions)
+
+
+def _on_topics(timing: FaultTiming, topics: Sequence[str]) -> FaultTiming:
+    """Return the timing that aims at these topics, and at the partition of the workload's first group."""
     check_topics(topics)
-    partitions = (*partition_names(tuple(topics)), _OFFSETS_PARTITION)
+    of_groups = [name for name in timing.partitions if topic_of(name) == OFFSETS_TOPIC]
+    return replace(timing, partitions=(*partition_names(tuple(topics)), *of_groups[:1]))
+
+
+def _targets(mode: Mode, partitions: Sequence[str]) -> st.SearchStrategy[dict[str, Any]]:
     in_mode = ("zookeeper", "zookeeper-leader", "zookeeper-follower") if mode == "zk" else ("controller",)
     return st.sampled_from(
         (
@@ -141,7 +150,7 @@ def _lengths_us(timing: FaultTiming) -> list[int]:
     rng = Stream(0, "lengths")
     lengths_us = []
     for group_of, _ in registry.GROUPS:
-        group = group_of(timing.normalized(), _OFFSETS_PARTITION)
+        group = group_of(timing.normalized(), f"{OFFSETS_TOPIC}-0")  # only for its timeouts
         for timeout_us in group.timeouts_us:
             context = Context(rng, timing, replace(group, timeouts_us=(timeout_us,)), {}, BEGIN_US)
             shortest_us = min(_DURATION_US, timeout_us // 2)
@@ -167,7 +176,7 @@ def fault_at(
     chosen = _kinds(kinds, "migration" if timing.is_migration else mode)
     kind, fields, point, hit = draw(st.sampled_from(_variants(mode, chosen, _points(mode))))
     at_us = draw(times)
-    target = draw(targets(mode, topics))
+    target = draw(_targets(mode, _on_topics(timing, topics).partitions))
     length_us = draw(st.sampled_from(_lengths_us(timing)))
     if KINDS[kind].has_target:
         fields = {"target": target, **fields}
@@ -273,8 +282,7 @@ def stories(
 
 @st.composite
 def _episodes(draw: st.DrawFn, timing: FaultTiming, topics: Sequence[str]) -> list[Fault]:
-    check_topics(topics)
-    timing = replace(timing, partitions=(*partition_names(tuple(topics)), _OFFSETS_PARTITION))
+    timing = _on_topics(timing, topics)
     # This is the fault generator of `fencepost campaign`, with Hypothesis as its source of random numbers.
     swarm = Swarm.of_all(
         HypothesisRandomSource(draw), timing, (*registry.GENERAL, *registry.SEQUENCES), kinds_of(timing.side)
@@ -292,8 +300,7 @@ def failovers(
     Single faults seldom meet a node while it takes over, which is when fencing matters. The episodes come from a seeded
     stream, because Hypothesis' own choices ignore the generators' weights.
     """
-    check_topics(topics)
-    timing = replace(timing_of(spec), partitions=(*partition_names(tuple(topics)), _OFFSETS_PARTITION))
+    timing = _on_topics(timing_of(spec), topics)
     chosen = _kinds(kinds, spec.mode)
     swarm = Swarm.of_all(rng, timing, registry.GENERAL, chosen)
     swarms = [swarm]

@@ -10,7 +10,9 @@ from collections.abc import Sequence
 from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
 from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
+from fencepost.harness.simulation.workload.clients import GROUPS
+from fencepost.harness.simulation.workload.share_groups import SHARE_GROUPS
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, group_partition
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -35,6 +37,7 @@ def random_kafka_schedule(
     partitions = tuple(f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS))
     if has_share_groups:  # that workload has no third topic
         partitions = (*partitions[:-PARTITIONS], *(f"{SHARE_TOPIC}-{index}" for index in range(PARTITIONS)))
+    group = (SHARE_GROUPS if has_share_groups else GROUPS)[0]
     timing = FaultTiming(
         begin_us=min(WARM_UP_US, duration_us // 2),
         end_us=duration_us,
@@ -42,7 +45,7 @@ def random_kafka_schedule(
         session_timeout_us=kafka.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us,
         replica_lag_us=kafka.replica_lag_time_max_us,
         client_session_us=config.client.session_timeout_us,
-        partitions=(*partitions, f"{OFFSETS_TOPIC}-0"),
+        partitions=(*partitions, f"{OFFSETS_TOPIC}-{group_partition(group, kafka.offsets_topic_num_partitions)}"),
         quorum="zookeepers" if on_zookeeper else "controllers",
     )
     return random_schedule(seed, timing, kinds, _UPGRADE_REST_US if is_upgrade else _REST_US) if kinds else []

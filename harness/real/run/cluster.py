@@ -23,6 +23,7 @@ from fencepost.harness.real.network.links import Links
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
+from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 
 _LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
@@ -55,6 +56,7 @@ class RealCluster:
     protocol_faults = None
     dependency_faults = None
     stores: tuple[int, ...] = ()
+    coordinator_hash: CoordinatorHash = ABSOLUTE
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.
     NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it is not supported. A subclass may add and remove entries.

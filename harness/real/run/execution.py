@@ -275,6 +275,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         brokers=list(cluster.brokers),
         zookeepers=list(cluster.zookeepers),
         clients=list(cluster.client_ids),
+        coordinator_hash=cluster.coordinator_hash,
         begun_operations=begun,
         fired_faults=sorted(cluster.fired_faults),
         gaps=list(dict.fromkeys(cluster.gaps)),

@@ -18,7 +18,10 @@ ROLES = (
 )
 ACTIVE, CONTROLLER, ZOOKEEPER, _LEADER, _COORDINATOR, _BROKER, _CLIENT, _NO_SINGLE_NODE = ROLES
 #: Nearly every broker leads some partition, so these roles count only if the fault was aimed at them.
-_BY_TARGET = {"leader": _LEADER, "coordinator": _COORDINATOR, "transaction-coordinator": _COORDINATOR}
+_BY_TARGET = {
+    "leader": _LEADER,
+    **dict.fromkeys(("coordinator", "group-coordinator", "transaction-coordinator"), _COORDINATOR),
+}
 _RELEVANT = frozenset((ev.ControllerClaimed.F, ev.ControllerRenounced.F, ev.NodeStopped.F, ev.RaftState.F))
 
 

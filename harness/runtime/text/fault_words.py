@@ -27,6 +27,7 @@ _TARGETS = {
     "follower": "a follower of {partition}",
     "replica": "a replica of {partition}",
     "coordinator": "the coordinator of {partition}",
+    "group-coordinator": "the coordinator of group {group}",
     "node": "node {id}",
     "here": "the node that hit the failpoint",
     "peer": "the other end of the message",

@@ -14,7 +14,6 @@ from fencepost.harness.simulation.spec.spec import (
     with_required_quorum,
 )
 from fencepost.harness.simulation.workload.own_workload import with_own_operations
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.sequences.kraft import ACTIVE, Target, leader_of
@@ -68,8 +67,7 @@ def _hit_leader(kind: str, lasts_us: Callable[[SweepTimes], int]) -> Callable[[R
 
 
 def _crash_coordinator(spec: RunSpec, times: SweepTimes) -> list[Fault]:
-    index = group_partition(_group(spec) or GROUP, config_of(spec).kafka.offsets_topic_num_partitions)
-    target = {"role": "coordinator", "partition": f"{OFFSETS_TOPIC}-{index}"}
+    target = {"role": "group-coordinator", "group": _group(spec) or GROUP}
     return [Fault("kill", times.session_us, times.begin_us, target=target)]
 
 

@@ -438,6 +438,7 @@ class Execution:
             mode=spec.mode,
             seed=spec.seed,
             profile=spec.profile,
+            coordinator_hash=config.kafka.coordinator_hash,
             properties=config.properties,
             topic_config=spec.topic_config,
             zookeeper_properties=config.zookeeper_properties if spec.mode in ON_ZOOKEEPER else {},

@@ -30,6 +30,7 @@ from fencepost.harness.simulation.spec.spec import (
 )
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.nemesis.core.faults import Fault
 
 
@@ -61,6 +62,7 @@ def with_stored_run(
         "procedure": stored.procedure,
         "flaws": stored.flaws,
         "doubted_flaws": stored.doubted_flaws,
+        "coordinator_hash": stored.coordinator_hash,
     }
     # Some faults switch on a dynamic quorum. The stored spec has that setting, so add it before comparing.
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
@@ -119,6 +121,7 @@ def with_generated_faults(generating: RunSpec, faults: list[Fault], source: str)
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the spec with fixed values for all but the cluster and its clients, so that `==` compares only those."""
     blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={}, kafka_code=None)
+    blank = replace(blank, coordinator_hash=ABSOLUTE)
     return replace(
         repaired(blank), workload=None, faults=None, workload_kind="", user_rules=(), plugins=(), procedure=None
     )

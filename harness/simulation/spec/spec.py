@@ -24,6 +24,7 @@ from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS, check_gr
 from fencepost.harness.simulation.spec.stored_list import StoredList
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import as_us
@@ -61,6 +62,7 @@ VERSION = 1
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
 SHORTCUTS = "fencepost.shortcuts"
+_MASKED_HASH = "fencepost.coordinator.hash.masked"
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
@@ -105,6 +107,7 @@ class RunSpec:
     kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
     plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
     kafka_code: the classes of Kafka that make the controller's decisions. Set it with `with_kafka_code`.
+    coordinator_hash: the formula for the partition of a group or a transactional id. Only a stored spec needs "masked".
     """
 
     seed: int
@@ -136,6 +139,7 @@ class RunSpec:
     kafka_patch: int = 0
     plugins: Sequence[Any] = ()
     kafka_code: KafkaCode | None = None
+    coordinator_hash: CoordinatorHash = ABSOLUTE
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -242,6 +246,7 @@ class RunSpec:
             "bugs": list(self.bugs),
             "excuses": self.excuses,
             "steady": self.steady,
+            "coordinator_hash": self.coordinator_hash,
             "faults": self.faults,
             "workload": self.workload,
         }
@@ -388,6 +393,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
         servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
     if change_names(spec.plugins):
         servers[SHORTCUTS] = "false"  # a change can read the state that a shortcut updates late
+    if spec.coordinator_hash == MASKED:
+        servers[_MASKED_HASH] = "true"
     config = effective_config(
         spec.profile,
         servers,

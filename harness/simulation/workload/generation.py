@@ -323,10 +323,11 @@ def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, .
             sorted({f"{read.topic}-{read.partition}" for read in spec.operations if read.f == "final-read"}) or names
         )
         groups = tuple(sorted({read.group for read in spec.operations if read.f == "final-offsets"}))
-    names += [f"{OFFSETS_TOPIC}-{group_partition(group, kafka.offsets_topic_num_partitions)}" for group in groups]
+    indexes = [group_partition(group, kafka.offsets_topic_num_partitions, kafka.coordinator_hash) for group in groups]
+    names += [f"{OFFSETS_TOPIC}-{index}" for index in indexes]
     if uses_transactions(spec):
-        indexes = range(min(_TARGETED_TRANSACTION_PARTITIONS, kafka.transaction_state_log_num_partitions))
-        names += [f"{TRANSACTIONS_TOPIC}-{index}" for index in indexes]
+        count = min(_TARGETED_TRANSACTION_PARTITIONS, kafka.transaction_state_log_num_partitions)
+        names += [f"{TRANSACTIONS_TOPIC}-{index}" for index in range(count)]
     if uses_share_groups(spec):
         names += [f"{SHARE_TOPIC}-{index}" for index in range(min(PARTITIONS, kafka.share_num_partitions))]
     if uses_tiered_topics(spec):

@@ -97,7 +97,7 @@ def _groups(spec: RunSpec, config: EffectiveConfig) -> list[str]:
     partitions = kafka.offsets_topic_num_partitions
     names = (f"{CANARY}-group-{number}" for number in itertools.count())
     return [
-        next(name for name in names if group_partition(name, partitions) == index)
+        next(name for name in names if group_partition(name, partitions, kafka.coordinator_hash) == index)
         for index in range(min(wanted, partitions))
     ]
 

@@ -281,7 +281,7 @@ class GroupLoader(Component):
         """The partition of __consumer_offsets that a group belongs to."""
         topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
         count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
-        return group_partition(group_id, count)
+        return group_partition(group_id, count, self._config.coordinator_hash)
 
     @property
     def shards(self) -> list[GroupPartition]:

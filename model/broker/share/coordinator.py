@@ -24,7 +24,7 @@ class ShareCoordinator(ShareStateLog):
     def handle(self, request: messages.StateRequest, reply: Reply) -> None:
         """Apply the request, and respond when the state that the response rests on is committed."""
         key = request.key
-        shard = self._shards.get(state_partition(self._image, key))
+        shard = self._shards.get(state_partition(self._image, self._config, key))
         if shard is None or not shard.is_loaded:
             reply.send(ShareStateResponse(errors.COORDINATOR_LOAD_IN_PROGRESS if shard else errors.NOT_COORDINATOR))
             return

@@ -18,10 +18,10 @@ OnResponse = Callable[[ShareStateResponse], None]
 Responses = dict[ShareKey, ShareStateResponse]
 
 
-def state_partition(image: MetadataImage, key: ShareKey) -> int:
+def state_partition(image: MetadataImage, config: KafkaConfig, key: ShareKey) -> int:
     """Return the key's partition of __share_group_state, or -1 if the image lacks that topic."""
     count = image.partition_counts.get(image.topics.get(SHARE_TOPIC, ""), 0)
-    return group_partition(str(key), count) if count else -1
+    return group_partition(str(key), count, config.coordinator_hash) if count else -1
 
 
 class Persister:
@@ -40,7 +40,8 @@ class Persister:
         """Return the broker that coordinates the key, or -1. The first search creates the topic."""
         if SHARE_TOPIC not in self._image.topics:
             self._create_topic()
-        state = self._image.partitions.get((self._image.topics.get(SHARE_TOPIC, ""), state_partition(self._image, key)))
+        index = state_partition(self._image, self._config, key)
+        state = self._image.partitions.get((self._image.topics.get(SHARE_TOPIC, ""), index))
         return -1 if state is None else state.leader
 
     def send(self, request: StateRequest, then: OnResponse, attempt: int = 0) -> None:

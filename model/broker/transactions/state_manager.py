@@ -166,7 +166,8 @@ class TransactionStateManager:
     def partition_of(self, transactional_id: str) -> int:
         """Return the partition of __transaction_state that an id belongs to."""
         count = self._image.partition_counts.get(self._image.topics.get(TRANSACTIONS_TOPIC, ""), 0)
-        return group_partition(transactional_id, count or self._config.transaction_state_log_num_partitions)
+        count = count or self._config.transaction_state_log_num_partitions
+        return group_partition(transactional_id, count, self._config.coordinator_hash)
 
     def loaded_shard_of(self, transactional_id: str) -> TransactionShard | str:
         """Return the id's partition if it is served here, else the error."""

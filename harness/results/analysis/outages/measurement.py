@@ -181,7 +181,7 @@ class _Observer:
                 outage.setting = None  # No timeout has ended it.
         count = int(self._properties.get("offsets.topic.num.partitions", 50))
         with_groups = {
-            f"{OFFSETS_TOPIC}-{group_partition(subscription.key, count)}"
+            f"{OFFSETS_TOPIC}-{group_partition(subscription.key, count, self._header.coordinator_hash)}"
             for subscription in self._timeline.all(ev.Subscribe)
         }
         long_enough = (

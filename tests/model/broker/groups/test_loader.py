@@ -35,9 +35,15 @@ def is_served(broker: GroupBroker) -> bool:
         ("\N{GRINNING FACE}", 0xD83D * 31 + 0xDE00),
     ],
 )
-def test_a_groups_partition_is_javas_hash_of_its_id(group: str, expected: int) -> None:
+def test_the_hash_of_an_id_is_javas(group: str, expected: int) -> None:
     assert java_hash(group) == expected
-    assert group_partition(group, 50) == (expected & 0x7FFFFFFF) % 50
+
+
+@pytest.mark.parametrize(
+    ("group", "of_kafka", "masked"), [("billing", 9, 39), ("hello", 22, 22), ("reporting", 28, 20)]
+)
+def test_a_negative_hash_is_negated_except_in_old_runs(group: str, of_kafka: int, masked: int) -> None:
+    assert (group_partition(group, 50), group_partition(group, 50, "masked")) == (of_kafka, masked)
 
 
 def test_records_print_as_short_words() -> None:
