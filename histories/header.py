@@ -133,7 +133,7 @@ class Header(_TypedObject):
     doubted_rules: Sequence[str] = ()
     #: Whether an extra run has confirmed the known flaw that violations name. None if there was no such run.
     is_flaw_confirmed: bool | None = None
-    #: [rule, deadline, node, key, what was observed] of each finding that an experiment has shown to be only slow.
+    #: [rule, deadline, node, key, what was observed] of each finding that an earlier version cleared as only slow.
     slow: Sequence[Sequence[Any]] = ()
     #: Another run of the same command or test may reach the changes and inject those faults.
     is_one_of_many: bool = False

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from fencepost.checkers.core.claims import Checks, Claim, checks_by_rule
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.outcomes import OutcomeCount
-from fencepost.checkers.core.overdue import FindingId, Overdue
 from fencepost.checkers.core.story import StoryStep
 from fencepost.checkers.core.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, PartVerdict, verdict_word
 
@@ -34,7 +33,6 @@ class Violation:
     client_bug: the id of the known bug of a client library that explains it, if any.
     details: what else the message names, as data.
     story: what happened to the first of `records`.
-    overdue: what it has waited for, if more time could clear it.
     """
 
     rule: str
@@ -48,12 +46,6 @@ class Violation:
     client_bug: str | None = None
     details: Details = NO_DETAILS
     story: tuple[StoryStep, ...] = ()
-    overdue: Overdue | None = None
-
-    @property
-    def overdue_id(self) -> FindingId:
-        """Its name in the header's `slow`."""
-        return FindingId(self.rule, self.overdue.due_us if self.overdue else self.time_us, self.node, self.key)
 
 
 @dataclass(frozen=True, slots=True)

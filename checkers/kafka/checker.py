@@ -5,7 +5,7 @@ findings; the policy decides which of them are violations. It counts each compar
 settles its part of a claim. A loss by design is stored as a `LossByDesign`.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from enum import Enum
 from types import MappingProxyType, UnionType
 from typing import ClassVar
@@ -14,7 +14,6 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Cl
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.core.routing import EventRouter
 from fencepost.checkers.core.rule import GUARANTEE, Assumption, Rule
@@ -108,8 +107,8 @@ class BaseChecker(EventRouter):
         self.violations: list[Violation] = []
         self.excused: list[LossByDesign] = []
         self.notes: list[str] = []
-        #: For each missed deadline, a function that says whether the repair has happened since.
-        self.repairs: dict[FindingId, Callable[[], bool]] = {}
+        #: Nothing reads it. It is public, so a subclass may still write to it.
+        self.repairs: dict[object, object] = {}
         self.claims = Claims()
         self._current_claim = ClaimId(self.claim)
         self._checks: dict[Rule, Checks] = {}
@@ -169,7 +168,7 @@ class BaseChecker(EventRouter):
         decisive: Event | None = None,
         against: Event | None = None,
         details: Details = NO_DETAILS,
-        overdue: Overdue | None = None,
+        overdue: int | None = None,
     ) -> Reason | None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or a loss by design.
 
@@ -182,14 +181,14 @@ class BaseChecker(EventRouter):
         decisive: the event that the violation points at, if `event` only marks when it was noticed.
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.
-        overdue: what it has waited for, if more time could clear it.
+        overdue: the time of the missed deadline, if not that of `event`. Stored runs name a slow finding by it.
         Returns the reason of a loss by design, or None for a violation.
         Raises ValueError if the rule is not in `rules`.
         """
         checks = self.checks_of(rule)
         shown = (node, key) if decisive else (event.node if node is None else node, event.key if key is None else key)
-        if overdue is not None and cause.reason is None:
-            cause = self._slowness(FindingId(rule.name, overdue.due_us, *shown)) or cause
+        if self.header.slow and cause.reason is None:
+            cause = self._stored_slowness(rule.name, overdue or event.time_us, *shown) or cause
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
         is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
@@ -224,21 +223,19 @@ class BaseChecker(EventRouter):
         if decision.reason is None:
             flaw = cause.explanation if cause.is_flaw else ""
             self.violations.append(
-                Violation(
-                    rule.name, message, events, *place, tuple(records), flaw=flaw, details=details, overdue=overdue
-                )
+                Violation(rule.name, message, events, *place, tuple(records), flaw=flaw, details=details)
             )
         else:
             self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place))
         return decision.reason
 
-    def _slowness(self, finding: FindingId) -> Cause | None:
+    def _stored_slowness(self, *finding: str | int | None) -> Cause | None:
+        """Return the cause of a finding that a stored run lists as only slow. New runs list none."""
         return next((Cause(SLOW, words) for *name, words in self.header.slow if tuple(name) == finding), None)
 
-    def overdue_at_end(self, *requests: int) -> Overdue | None:
-        """Return the wait of a finding about the end of the run. requests: as in `Overdue`."""
-        end = self.state.faults.end
-        return None if end is None else Overdue(Awaited.RECOVERY, end.time_us, requests=requests)
+    def overdue_at_end(self, *requests: int) -> int | None:
+        """Return `overdue` for a finding about the end of the run. `requests` has no effect."""
+        return None if self.state.faults.end is None else self.state.faults.end.time_us
 
     def _count_in_claims(self, rule: Rule, key: str | None, reason: Reason | None) -> None:
         """Note a finding in each claim that it refutes. reason: why it is a loss by design; None for a violation."""

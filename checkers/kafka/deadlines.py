@@ -18,7 +18,6 @@ from typing import ClassVar, NamedTuple
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, POSTPONED, Cause, Reason
@@ -51,7 +50,7 @@ class Deadline:
     expected, actual: for the message, what must happen and what is the case until then. Both may use {node} and {key}.
     needs: returns, for a clock, alternative sets of nodes. The clock runs while at least one set is healthy. If it
         returns no set, the rule does not apply at the moment. By default, only the clock's own node is needed.
-    is_met: returns whether what was due has happened. None for an exact timer, which more time does not clear.
+    is_met: has no effect. It is public, and so still accepted.
     """
 
     rule: Rule
@@ -241,10 +240,6 @@ class DeadlineChecker(BaseChecker):
         shown = (clock.start.index,) if clock.start.node == clock.node else ()
         change = self.state.last_change(key, event.index) if key and clock.start.key != key else None
         details = Details(since_us=clock.start.time_us)
-        overdue = None
-        if deadline.is_met is not None:
-            overdue = Overdue(Awaited.REPAIR, due_us, deadline.within_us)
-            self.repairs[FindingId(deadline.rule.name, due_us, node, key or None)] = partial(deadline.is_met, clock)
         self.report(
             deadline.rule,
             message,
@@ -254,7 +249,7 @@ class DeadlineChecker(BaseChecker):
             key or None,
             decisive=change or clock.start,
             details=details,
-            overdue=overdue,
+            overdue=due_us,
         )
 
 
@@ -270,15 +265,11 @@ class RecoveryChecker(BaseChecker):
         key: str | None = None,
         cause: Cause = NO_CAUSE,
         details: Details = NO_DETAILS,
-        requests: Iterable[int] = (),
-        may_be_slow: bool = True,
     ) -> None:
         """Report what is still wrong at the end.
 
         what: a clause.
         others: the indexes of the events that show it.
-        requests: as in `Overdue`.
-        may_be_slow: False if the state is wrong, and not just old.
         """
         faults = self.state.faults
         assert faults.heal is not None
@@ -289,10 +280,7 @@ class RecoveryChecker(BaseChecker):
             f"{seconds(faults.heal.time_us)}"
         )
         change = None if key is None else self.state.last_change(key, faults.end.index)
-        overdue = self.overdue_at_end(*requests) if may_be_slow else None
-        self.report(
-            rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details, overdue=overdue
-        )
+        self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details)
 
 
 def has_known_timing(header: Header) -> bool:

@@ -167,7 +167,7 @@ TIGHT_TIMING = Reason(
 SLOW = Reason(
     "slow",
     "the cluster was only slow",
-    "An experiment has seen the recovery within ten times the limit, or an answer to the repeated request.",
+    "Only in stored runs: the version that made the run had seen a recovery after the limit.",
     is_by_design=True,
 )
 DELETED_TOPIC = Reason(

@@ -19,7 +19,6 @@ from typing import Any
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.overdue import FindingId
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
 from fencepost.checkers.core.verdict import VALID
@@ -137,10 +136,6 @@ class CheckerSet:
         for group in self._groups:
             checkers += group.active
         return any(not rules or violation.rule in rules for checker in checkers for violation in checker.violations)
-
-    def is_repaired(self, finding: FindingId) -> bool:
-        """Whether this deadline was missed, and what was due has happened since."""
-        return any(checker.repairs[finding]() for checker in self.checkers if finding in checker.repairs)
 
     @property
     def has_crashed(self) -> bool:

@@ -7,7 +7,6 @@ further seeds, which keep the faults and the operations, and vary the timing.
 from dataclasses import replace
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.confirmation import TIMINGS
 from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.plugin_checks import quietly
 from fencepost.harness.checked_run.run import SpecRun
@@ -18,6 +17,8 @@ from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.kernel.change_activity import source_line
 from fencepost.model.kernel.changes import overrides_of
+
+TIMINGS = 4
 
 
 def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:

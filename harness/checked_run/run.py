@@ -12,7 +12,6 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.checked_run.confirmation import cleared_as_slow
 from fencepost.harness.checked_run.kafka_code_checks import CodeExamination
 from fencepost.harness.checked_run.known_flaws import confirm_flaw, examine_doubts
 from fencepost.harness.checked_run.online_checker import OnlineChecker
@@ -93,7 +92,6 @@ class SpecRun:
         batch_events = _SEARCH_BATCH_EVENTS if is_search else 1
         self._checker = None if stops_at is None else OnlineChecker(self.execution, stops_at, batch_events)
         self._watch = watch
-        self._unstopped = partial(SpecRun, spec, is_one_of_many=is_one_of_many, is_search=is_search)
         self._crash: Crash | None = None
 
     def breaks(self, rule: str, until_us: int | None = None) -> bool:
@@ -114,7 +112,7 @@ class SpecRun:
         examines_doubts: a failure is UNKNOWN if it needs one of the spec's `doubted_flaws`.
         """
         self._advance()
-        results = self._results  # first, because that can replace the execution
+        results = self._results
         baseline = of_code = None
         if examines_plugins and self.execution.spec.plugins:
             has_failed = any(result.violations for result in results)
@@ -151,30 +149,6 @@ class SpecRun:
 
     @cached_property
     def _results(self) -> list[Result]:
-        """What the checkers have found. If the cluster was only slow, those findings are no violations."""
-        results = self._unconfirmed()
-        if self._crash is not None or not (slow := cleared_as_slow(self.execution, results, self._unconfirmed_of)):
-            return results
-        if not self._has_stopped:
-            self.execution.header.slow = [[*finding, words] for finding, words in slow.items()]
-            self._checker = None
-            return self._unconfirmed()
-        # The rest of the run must pass the built-in rules too.
-        whole = self._unstopped()
-        whole._advance()
-        of_whole = whole._results
-        if not whole.execution.header.slow:
-            return results
-        self.execution, self._checker = whole.execution, None
-        return of_whole
-
-    @classmethod
-    def _unconfirmed_of(cls, spec: "RunSpec") -> list[Result]:
-        other = cls(spec, is_one_of_many=True)
-        other._advance()
-        return other._unconfirmed()
-
-    def _unconfirmed(self) -> list[Result]:
         if self._checker is not None:
             return self._checker.results()
         execution = self.execution

@@ -71,8 +71,6 @@ class SimulatedCluster(DiskFaults):
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.simulation.reports_copies = True
-        #: If this is set, it gets each timer of `schedule`.
-        self.kept_timers: list[Timer] | None = None
         self.witness = EpochWitness(self.simulation)
         witnesses = self.network.links.witnesses
         witnesses.update(dict.fromkeys(AUTHORITIES, self.witness))
@@ -122,10 +120,7 @@ class SimulatedCluster(DiskFaults):
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
         """Run a callback of the harness or the nemesis in virtual time."""
-        timer = self.simulation.scheduler.schedule(delay_us, callback, *args)
-        if self.kept_timers is not None:
-            self.kept_timers.append(timer)
-        return timer
+        return self.simulation.scheduler.schedule(delay_us, callback, *args)
 
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
         """Call `hook(failpoint, node id)` whenever the model hits a failpoint. None also removes the probes."""

@@ -40,8 +40,6 @@ class Injector:
         self._faults = list(faults)
         self._rng = rng
         self.is_healed = False
-        #: No fault begins or ends any more.
-        self.is_frozen = False
         self._bindings = TargetBindings(of_plugin=plugin_targets)
         self._triggers = Triggers(cluster, self._bindings)
         #: The injections still to be undone, by the fault's index. A fault on a rack can have several.
@@ -163,7 +161,7 @@ class Injector:
         return None
 
     def _inject(self, index: int, occurrence: Occurrence) -> None:
-        if self.is_healed or self.is_frozen or index in self._done:
+        if self.is_healed or index in self._done:
             return
         fault = self._faults[index]
         # A procedure may have stopped the target. Its only generated fault then takes another server, or waits for one.
@@ -209,7 +207,7 @@ class Injector:
                 self._triggers.fault_ended(fault.name, hit)
 
     def _end_early(self, index: int, _: Occurrence) -> None:
-        if index in self._active and not self.is_frozen:
+        if index in self._active:
             self._cluster.recorder.fault(self._cluster.now_us, "ended-early", None, {"ended": index})
             self._undo(index)
 
@@ -223,8 +221,6 @@ class Injector:
         return self._must_stay(injection.nodes, fault.asked) if why is None and fault.remains else why
 
     def _undo(self, index: int) -> None:
-        if self.is_frozen:
-            return
         for injection in self._active.pop(index, ()):
             injection.is_over = True
             KINDS[injection.fault.kind].undo(injection)

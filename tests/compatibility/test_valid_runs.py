@@ -1,7 +1,8 @@
 """`valid_runs/` has a VALID run of each older format. They must never be changed, and must stay VALID.
 
 `kraft` and `zk` have format 1 of specs and histories, `application` that of recordings, and `virtual_time` that of
-`command.json`. `procedure` has no events about its nodes' files and disks. The large files are compressed.
+`command.json`. `procedure` has no events about its nodes' files and disks. `cleared_as_slow` has missed a deadline,
+which its header lists. The large files are compressed.
 """
 
 import json
@@ -15,7 +16,7 @@ from command_line import in_process
 from fencepost.harness.search.outcome import SeedOutcome
 
 
-@pytest.mark.parametrize("name", ["kraft", "zk", "application", "virtual_time", "procedure"])
+@pytest.mark.parametrize("name", ["kraft", "zk", "application", "virtual_time", "procedure", "cleared_as_slow"])
 def test_it_is_still_valid(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -31,12 +31,10 @@ must not share a partition.
 
 from collections import defaultdict
 from dataclasses import dataclass
-from functools import partial
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
-from fencepost.checkers.core.overdue import Awaited, FindingId, Overdue
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.converged_group import Deviation, GroupComparison, GroupDeadlines
@@ -66,8 +64,8 @@ class _GroupStatus:
     """What the checks of one group have shown since the heal.
 
     unchecked: why the last check that passed was incomplete, if it was.
-    reported: the group's last change before its latest finding. That finding may prove to be only slow, so it covers
-        the group only until the next change.
+    reported: the group's last change before its latest finding. That finding covers the group only until
+        the next change.
     """
 
     checked_us: int = 0
@@ -163,8 +161,6 @@ class Convergence(ConsumerChecker):
             for report in (consumer.state, consumer.rebalanced)
             if report
         ]
-        overdue = Overdue(Awaited.REPAIR, event.time_us, self._deadlines.reaction_us)
-        self.repairs[FindingId(CONVERGES.name, overdue.due_us, None, name)] = partial(self._has_converged, name, event)
         self.report(
             CONVERGES,
             message,
@@ -174,14 +170,7 @@ class Convergence(ConsumerChecker):
             cause=cause,
             decisive=self.state.last_change(name, event.index + 1),
             details=Details(keys=deviation.partitions, since_us=changed.time_us if has_settled else None),
-            overdue=self.overdue_at_end() if isinstance(event, ev.QuietEnd) else overdue,
         )
-
-    def _has_converged(self, name: str, missed: Event) -> bool:
-        group, consumers = self._tracker.groups[name], self.consumers_of(name)
-        now_us = max(missed.time_us, group.changed.time_us)
-        comparison = GroupComparison(group, consumers, self._topics, self._deadlines, now_us)
-        return bool(consumers) and comparison.deviation is None and not comparison.unchecked
 
     def _cause(self, name: str) -> Cause:
         """Return what may keep the group from converging by design."""

@@ -116,7 +116,6 @@ class DualWrites(MigrationChecker, DeadlineChecker):
             "Controller {node} should have written a committed change to ZooKeeper",
             "ZooKeeper has lacked it",
             self._lag_needs,
-            lambda clock: self._writer == clock.node and not self._owed,
         )
 
     @handles()

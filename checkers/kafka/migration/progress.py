@@ -193,7 +193,6 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
             "Controller {node} should have begun dual writes",
             "They have been due",
             self._dual_writes_needs,
-            self._has_begun_dual_writes,
         )
         self._taken_over_us: int | None = None
         #: The operator's first step of a rollback.
@@ -237,10 +236,6 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
             majorities = self.header.controllers, self.header.zookeepers
             yield Needs((clock.node,), majorities, not_before_us=self._taken_over_us)
 
-    def _has_begun_dual_writes(self, clock: Clock) -> bool:
-        states = self.state.timeline.later(clock.start.index, ev.MigrationState, node=clock.node)
-        return any(one.state == "DUAL_WRITE" for one in states)
-
     def _on_takeover(self, event: Event) -> None:
         self._taken_over_us = event.time_us
         self.compared(STAYS_ROLLED_BACK)
@@ -266,7 +261,7 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
             self.report(rule, message, event, cause=Cause(NODE_MISSING))
         else:
             why = f"that step needs none of the failed nodes {sorted(failed)}" if failed else "all faults had ended"
-            self.report(rule, f"{what}, although {why}.", event, overdue=self.overdue_at_end())
+            self.report(rule, f"{what}, although {why}.", event)
 
     def _has_just_begun(self, end: Event) -> bool:
         """Whether the last step may still wait for its timeout, or for a failover."""

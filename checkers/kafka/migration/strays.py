@@ -53,7 +53,6 @@ class StrayReplicas(MigrationChecker, DeadlineChecker):
             "Broker {node} should have deleted its replica of {key}",
             "That replica has been a stray",
             self._deletion_needs,
-            lambda clock: (clock.node, clock.key) not in self._held,
         )
         #: (broker, "orders-0/<topic id>") for each replica of a ZooKeeper-mode broker
         self._held: dict[tuple[int, str], None] = {}

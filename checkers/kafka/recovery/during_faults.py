@@ -169,7 +169,6 @@ class DuringFaults(DeadlineChecker):
             "A controller should have become active",
             "There has been no active controller",
             self._activation_needs,
-            lambda _: self._controller is not None,
         )
         self._unfencing = Deadline(
             UNFENCED,
@@ -177,7 +176,6 @@ class DuringFaults(DeadlineChecker):
             "Broker {node} should have been registered and unfenced",
             "It has been fenced or unregistered",
             lambda clock: self._with_controller(clock, [(clock.node,)]),
-            lambda clock: self.state.metadata.is_unfenced(clock.node),
         )
         self._election = Deadline(
             LEADER,
@@ -185,7 +183,6 @@ class DuringFaults(DeadlineChecker):
             "Partition {key} should have had a working leader",
             "It has had none",
             self._election_needs,
-            lambda clock: self._works(clock.key),
         )
         self._catch_up = Deadline(
             ISR,
@@ -193,7 +190,6 @@ class DuringFaults(DeadlineChecker):
             "Broker {node} should have rejoined the ISR of {key}",
             "It has been out of the ISR",
             self._catch_up_needs,
-            lambda clock: self._works(clock.key) and clock.node in self._online_isr(clock.key),
         )
         self._load = Deadline(
             COORDINATOR,
@@ -201,7 +197,6 @@ class DuringFaults(DeadlineChecker):
             "The leader of {key} should have loaded its groups",
             "They have had no coordinator",
             lambda clock: self._with_leader(clock, [()], changes_isr=False),
-            lambda clock: self._works(clock.key) and not self.is_running(self._load, clock),
         )
         self._commit = Deadline(
             COMMIT,
@@ -209,7 +204,6 @@ class DuringFaults(DeadlineChecker):
             "The leader of {key} should have committed its new records",
             "Its high watermark has not moved",
             self._commit_needs,
-            lambda clock: self._works(clock.key) and not self.is_running(self._commit, clock),
         )
         if self.header.recovery_us:
             self.start(self._activation, Event(0, 0, OBSERVE, "start"))
@@ -412,7 +406,7 @@ class DuringFaults(DeadlineChecker):
             return
         if self._elected.get(name) != state.leader:
             self._on_election(name, state.leader, state.leader_epoch, event)
-        works = self._works(name)
+        works = leader.epoch >= state.leader_epoch and self._is_up(leader.node)
         is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(key_of(name)) != (leader.node, leader.epoch)
         self.require(works and leader.high_watermark < leader.end_offset, self._commit, event, key=name)
         if not works or is_unloaded or not set(state.isr).issuperset(state.replicas):
@@ -426,11 +420,6 @@ class DuringFaults(DeadlineChecker):
         for broker in self._brokers:
             is_out = broker not in state.isr and broker in state.replicas and metadata.is_unfenced(broker)
             self.require(works and is_out, self._catch_up, event, broker, name)
-
-    def _works(self, name: str) -> bool:
-        """Return whether a running broker leads the partition in its committed epoch."""
-        leader, state = self._leaders.get(name, _NO_LEADER), self.state.metadata.partitions.get(name)
-        return state is not None and leader.epoch >= state.leader_epoch and self._is_up(leader.node)
 
     def _on_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
         former, self._elected[name] = self._elected.get(name, -1), leader

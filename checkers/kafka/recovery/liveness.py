@@ -305,12 +305,7 @@ class Liveness(RecoveryChecker):
                 elif known and (image := self._images[known - 1]).digest != digest:
                     what = f"{who} has another image at offset {offset} than the records give"
                     self.report_unrecovered(
-                        METADATA,
-                        what,
-                        image.index,
-                        node=node,
-                        details=Details(metadata_offsets=(offset,)),
-                        may_be_slow=False,
+                        METADATA, what, image.index, node=node, details=Details(metadata_offsets=(offset,))
                     )
 
     # --- brokers and partitions -------------------------------------------------------------------------------------
@@ -408,7 +403,7 @@ class Liveness(RecoveryChecker):
             missing = survivors.unreadable(place) if rule is READABLE else survivors.unavailable(place)
             cause = first_expected([waits, missing])
             cause = cause if cause.reason else blocked_by_transaction(self.state, survivors, rule, [place])
-            self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause, requests=(attempts.event,))
+            self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
         self.compared(CONSUMED, self._operations.count_consumed())
         for key, written, polls in self._operations.unconsumed():
             # A write that is older than its partition was deleted with an earlier topic of that name.
@@ -423,8 +418,7 @@ class Liveness(RecoveryChecker):
                 cause = survivors.unreadable(key, self._operations.position(key))
                 if cause.reason is None:
                     cause = blocked_by_transaction(self.state, survivors, CONSUMED, [key, OFFSETS_TOPIC])
-                polls_of_all = self._operations.last_polls()
-                self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause, requests=polls_of_all)
+                self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause)
 
     def _is_impossible(self, attempts: Attempts) -> bool:
         """Whether no cluster of this size could have created the topic."""

@@ -192,8 +192,8 @@ class LateOperations(EventRouter):
         self._unreached: set[tuple[int, str]] = set()
         #: (client, partition) -> the index of its last poll since that write
         self._last_polls: dict[tuple[int, str], int] = {}
-        #: The clients that poll late, with their last polls, and the partitions from which these returned records.
-        self._consumers: dict[int, int] = {}
+        #: The clients that poll late, and the partitions from which these polls returned records.
+        self._consumers: dict[int, None] = {}
         self._consumed: set[str] = set()
         #: The groups of those polls.
         self._groups: set[str | None] = set()
@@ -297,7 +297,7 @@ class LateOperations(EventRouter):
             return
         if event.f == "poll":
             self._open[event.process] = event, None
-            self._consumers[event.process % self._clients] = event.index
+            self._consumers[event.process % self._clients] = None
         elif event.key is not None and _shows_recovery(event):
             attempts = self._attempts[event.f, event.key]
             attempts.open[event.process], attempts.event = event.time_us, event.index
@@ -375,10 +375,6 @@ class LateOperations(EventRouter):
     def answered(self) -> list[str]:
         """Return the operation of each (operation, key) where an attempt succeeded."""
         return [operation for (operation, _), attempts in self._attempts.items() if attempts.answered]
-
-    def last_polls(self) -> list[int]:
-        """Return the index of each client's last poll."""
-        return list(self._consumers.values())
 
     def count_consumed(self) -> int:
         """Count the partitions that had a late write, and from which a late poll returned records."""

@@ -175,7 +175,7 @@ class UnfinishedWork(RecoveryChecker):
                 )
                 shown = (request.invocation.index, response.index)
                 cause = self._cause(None)
-                self.report_unrecovered(REASSIGNMENT, what, *shown, key=response.key, cause=cause, may_be_slow=False)
+                self.report_unrecovered(REASSIGNMENT, what, *shown, key=response.key, cause=cause)
 
     def _check_coordinators(self, end: Event) -> None:
         timeline = self.state.timeline

@@ -17,12 +17,11 @@ producer (KAFKA-14359), or if a second such leader has just stored the overtaken
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.overdue import Awaited, Overdue
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import has_known_timing
-from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACTS, RETRIABLE, WITHOUT_FAULT
+from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACTS, WITHOUT_FAULT
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, PartitionVersion
 from fencepost.checkers.kafka.refusals.sequences import Sequences
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, TIGHT_TIMING, Cause
@@ -152,9 +151,7 @@ class FalseRefusals(BaseChecker):
         completion = request.completion
         name = f"{completion.f} {request.key}".rstrip()
         message = f"At {seconds(completion.time_us)} a client's {name} failed with {request.error}, although {although}"
-        invoked, may_be_slow = (request.invocation.index,), request.error in RETRIABLE and completion.type != OK
-        overdue = Overdue(Awaited.ANSWER, completion.time_us, requests=invoked) if may_be_slow else None
-        self.report(FALSE_REFUSAL, message, completion, invoked, cause=cause, overdue=overdue)
+        self.report(FALSE_REFUSAL, message, completion, (request.invocation.index,), cause=cause)
 
 
 def _is_excepted(request: FailedRequest) -> bool:

@@ -82,6 +82,13 @@ def _may_wait_for_fetch(request: FailedRequest) -> bool:
     )
 
 
+def _may_wait_for_followers(request: FailedRequest) -> bool:
+    """It has waited 200 ms, and less than `replica.fetch.wait.max.ms` more. Each follower's fetch must end first."""
+    needed_us = request.header.timing.get("replica_fetch_wait_max_us", 0) + _SHORT_LIMIT_US
+    has_followers = any(state and len(state.replicas) > 1 for state in request.states(request.key))
+    return has_followers and _SHORT_LIMIT_US <= request.completion.time_us - request.invocation.time_us < needed_us
+
+
 def _may_have_old_leader(request: FailedRequest) -> bool:
     """Since that client last heard who leads, the leader has changed, or a deposed coordinator has unloaded."""
     asked, previous_us = request.invocation, _leader_heard_us(request)
@@ -172,8 +179,6 @@ _UNAVAILABLE = (
     *("COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"),
     *("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
 )
-#: These say only that a later attempt may succeed.
-RETRIABLE = (*_SILENCE, *_MOVED, *_UNAVAILABLE, "NOT_CONTROLLER", "CONCURRENT_TRANSACTIONS", "UNSTABLE_OFFSET_COMMIT")
 _OF_MEMBERS = (
     *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH"),
     *("FENCED_MEMBER_EPOCH", "UNRELEASED_INSTANCE_ID", "INCONSISTENT_GROUP_PROTOCOL", "GROUP_MAX_SIZE_REACHED"),
@@ -220,6 +225,7 @@ WITHOUT_FAULT = (
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _may_lack_leader),
     # A commit that times out at its coordinator gets COORDINATOR_NOT_AVAILABLE.
     Allowance((*_TIMEOUTS, "COORDINATOR_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"), _may_wait_for_fetch),
+    Allowance(("REQUEST_TIMED_OUT",), _may_wait_for_followers, ev.DeleteRecords),
     Allowance(("NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "TIMED_OUT"), _may_be_loading),
     Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
     Allowance(_MOVED, _may_have_old_leader),
@@ -227,8 +233,3 @@ WITHOUT_FAULT = (
     Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
     Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch),
 )
-
-
-def states_fact(error: str | None) -> bool:
-    """Return whether the error is one of `FACTS`."""
-    return any(error in fact.errors for fact in FACTS)

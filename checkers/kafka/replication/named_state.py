@@ -159,13 +159,7 @@ class NamedState(BaseChecker):
                 elif self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
                     self.report(
-                        EXISTS,
-                        message,
-                        end,
-                        node=node,
-                        key=key_of(name),
-                        decisive=self._versions[name][-1].event,
-                        overdue=self.overdue_at_end(),
+                        EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1].event
                     )
 
     def _has_log(self, name: str, node: int, broker: final_state.Broker) -> bool:

@@ -351,7 +351,6 @@ class Retention(BaseChecker):
                 log.node,
                 partition.key,
                 decisive=passed,
-                overdue=self.overdue_at_end(),
             )
 
 

@@ -24,7 +24,6 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
-from fencepost.checkers.core.overdue import Overdue
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
@@ -145,7 +144,7 @@ class AfterFaults(TransactionChecker):
         key: str,
         cause: Cause,
         details: Details = NO_DETAILS,
-        overdue: Overdue | None = None,
+        overdue: int | None = None,
     ) -> None:
         """Report that transactions are stuck after the faults.
 
@@ -257,7 +256,7 @@ class TransactionProgress(AfterFaults):
             key,
             self.why_stuck([key], partitions, first),
             details=Details(times_us=(first.time_us,)),
-            overdue=self.overdue_at_end(*(failure.invocation.index for failure in failures[-_ATTEMPTS:])),
+            overdue=self.overdue_at_end(),
         )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:

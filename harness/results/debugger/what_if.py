@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 from functools import partial
 from itertools import zip_longest
-from math import inf
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -95,12 +94,9 @@ def _run_to_end(run: StoredRun, copy: Execution, watch: ProgressListener) -> Wha
     # The stored run was compared with its baseline, and this one is not.
     compared = Header(history_changed_by=run.header.history_changed_by, plugin_gaps=run.header.plugin_gaps)
     header = with_claims(copy.header.updated(compared) if run.header.plugins or run.spec.kafka_code else copy.header)
-    difference = _first_difference(run.events, events)
-    same_until_us = min((event.time_us for event in difference if event is not None), default=inf)
-    header.slow = [finding for finding in run.header.slow if finding[1] < same_until_us]
     results = check_events(header, events, watch, run.spec.user_rules)
     changed = finish(partial(RunResult, copy.spec), header, events, gaps, results=results)
-    return WhatIfResult(changed, difference)
+    return WhatIfResult(changed, _first_difference(run.events, events))
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:

@@ -92,8 +92,7 @@ class CaseRun:
         result = run.result(repeats=self.fault is None)
         name_flaws(result, hints=Hints(run.execution.acts, self.earlier_flaws))
         outcome = self._concluded(run, result)
-        # A copy has no spec with which to confirm a missed deadline.
-        if copied is not None and not policy.stores(outcome) and not result.header.slow:
+        if copied is not None and not policy.stores(outcome):
             why = "a copy of the run did not pass, and its replay took another course"
             return outcome.undecided([Gap(GapKind.NOT_CHECKED, why)])
         return outcome

@@ -107,19 +107,6 @@ def _members_of_model() -> dict[Any, dict[str, Any]]:
     return {owner: dict(vars(owner)) for owner in [*modules, *(cls for cls in classes if not is_users(cls))]}
 
 
-def is_model_monkeypatched() -> bool:
-    """Return whether this process has replaced a function of the model, as a test with a planted mistake does."""
-    members = (member for owned in _members_of_model().values() for member in owned.values())
-    for member in members:
-        function = member.fget if isinstance(member, property) else getattr(member, "__func__", member)
-        if inspect.isfunction(function) and not (file := function.__code__.co_filename).startswith("<"):
-            package = function.__globals__.get("__name__", "").partition(".")[0]
-            is_own = package == "fencepost" and file == function.__globals__.get("__file__")
-            if not is_own and package not in sys.stdlib_module_names:
-                return True
-    return False
-
-
 @contextmanager
 def _refusing_monkeypatches() -> Iterator[None]:
     """Undo and refuse the replacement of a function or a constant of the model. Such a change has no baseline."""

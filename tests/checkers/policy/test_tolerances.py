@@ -512,11 +512,11 @@ def denied_group(bug):
 
 @scenario(causes.SLOW, "EventuallyUnfenced")
 def slow_broker(bug):
-    """An experiment has cleared broker 3. Beside: broker 2 is down instead. After: the run ends later."""
+    """A stored run lists broker 3. Beside: broker 2 is down instead. After: the run ends later."""
     history = Cluster()
     history.add(FAULT, "heal", value={"quiet_us": 0})
     (late,) = (one for result in ends(deepcopy(history), 3) for one in result.violations)
-    history.header["slow"] = [[*late.overdue_id, "It had recovered"]]
+    history.header["slow"] = [[late.rule, late.time_us, late.node, late.key, "It had recovered"]]
     if bug == AFTER:
         history.wait(1)
     return ends(history, 2 if bug == BESIDE else 3)

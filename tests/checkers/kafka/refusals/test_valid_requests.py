@@ -139,6 +139,23 @@ def test_a_client_disconnects_behind_an_earlier_fetch_only_after_a_wait(waited_u
     assert broken_rules(header, [*result.events[: done.index], closed], FalseRefusals) == rules
 
 
+@pytest.mark.parametrize(
+    ("operation", "waited_us", "rules"),
+    [
+        ("delete-records", 199_999, ["NoFalseRefusal"]),
+        ("delete-records", 249_999, []),
+        ("delete-records", 250_000, ["NoFalseRefusal"]),
+        ("commit-offsets", 249_999, ["NoFalseRefusal"]),
+    ],
+)
+def test_a_deletion_of_records_may_wait_for_one_fetch_of_the_followers(operation, waited_us, rules):
+    result = simulated()
+    header = {**result.header, "timing": {**result.header["timing"], "replica_fetch_wait_max_us": 50_000}}
+    asked, done = [event for event in result.events if event.f == operation][-2:]
+    timed_out = done._replace(type=INFO, error="REQUEST_TIMED_OUT", time_us=asked.time_us + waited_us)
+    assert broken_rules(header, [*result.events[: done.index], timed_out], FalseRefusals) == rules
+
+
 @pytest.mark.parametrize(("slowed", "rules"), [(2, []), (4, ["NoFalseRefusal"])])
 def test_only_a_fault_on_a_needed_node_explains_an_error(slowed, rules):
     assert rules_if_last_fails(simulated(slowed), "delete-records", "REQUEST_TIMED_OUT") == rules
