@@ -7,9 +7,9 @@ further seeds, which keep the faults and the operations, and vary the timing.
 from dataclasses import replace
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.plugin_checks import quietly
 from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.explanation import ChangeBlame
 from fencepost.harness.simulation.execution.plugin_use import without_changes

@@ -11,25 +11,19 @@ If only the first two hold, the cause is open.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import replace
 from functools import cache
 
 from fencepost.checkers.core.findings import Result
+from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.kafka_code.flaw_tracing import CONTROLLER, Act, controller_flaws
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.runs.result import FlawsBySubject, RunResult, Subject
-from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
+from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
+from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.bugs.catalogue import all_entries
-
-
-def in_experiment(spec: RunSpec, experiment: Experiment) -> RunSpec:
-    """Return the spec of an extra run with Kafka's code."""
-    assert spec.kafka_code is not None
-    return replace(spec, kafka_code=spec.kafka_code.in_experiment(experiment))
 
 
 def subjects_of(results: Iterable[Result]) -> set[Subject]:

@@ -5,24 +5,21 @@ from dataclasses import replace
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.checked_run.controller_flaws import FlawSearch, in_experiment, subjects_of
+from fencepost.harness.checked_run.controller_flaws import FlawSearch, subjects_of
 from fencepost.harness.checked_run.plugin_checks import add_figures, first_missing_event
+from fencepost.harness.checked_run.variants import in_experiment, without_patch
 from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.kafka_code.jvm import BridgeError
-from fencepost.harness.results.runs.result import FlawsBySubject, RunResult, Subject
+from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
+from fencepost.harness.results.violations.reported import Subject
 from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.text.durations import seconds
-
-
-def without_patch(spec: RunSpec) -> RunSpec:
-    """Return the spec in which a patch's baseline decides."""
-    return in_experiment(spec, Experiment(baseline_from_us=0)) if spec.has_patch else spec
 
 
 class CodeExamination:

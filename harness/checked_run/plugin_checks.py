@@ -8,7 +8,6 @@ from contextlib import contextmanager, redirect_stderr, suppress
 from io import StringIO
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.checked_run.repairs import repair_gaps
 from fencepost.harness.results.analysis.baseline.measures import measured
 from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
 from fencepost.harness.results.runs.result import RunResult
@@ -48,8 +47,6 @@ def examine_plugins(
                 baseline = None
         if baseline is not None and first_missing_event(events, baseline.events) is not None:
             header.history_changed_by = _changing_history(execution)
-            if not has_failed and not gaps:
-                gaps += repair_gaps(spec, lambda other: _rules_of(check(other)))
     if gaps:
         header.plugin_gaps = [list(gap) for gap in gaps]
     return baseline

@@ -21,6 +21,7 @@ from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest, cluster_under_test
 from fencepost.harness.results.violations.explanation import Explanation
+from fencepost.harness.results.violations.reported import Subject
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import digest
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from fencepost.harness.results.analysis.baseline.comparison import Figures
+    from fencepost.harness.results.runs.trial import Trial
     from fencepost.harness.results.violations.reported import ReportedViolation
     from fencepost.harness.simulation.execution.crash import Crash
     from fencepost.harness.simulation.spec.spec import RunSpec
@@ -37,8 +39,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 R = TypeVar("R", bound="RunResult")
-#: A broken rule, with the partition, group or key on which it broke.
-Subject = tuple[str, str | None]
 #: The ids of the flaws behind each. They are empty if none explains it, and None if that is open.
 FlawsBySubject = dict[Subject, tuple[str, ...] | None]
 _CONFIRMED = "The run passes with a new producer epoch for each transaction, which repairs that flaw."
@@ -109,6 +109,7 @@ class RunResult:
     violations_without_change: "Sequence[ReportedViolation]" = ()
     figures: "Figures" = field(default_factory=dict)
     controller_flaws: FlawsBySubject = field(default_factory=dict)
+    _trials: "list[Trial]" = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)
@@ -136,6 +137,11 @@ class RunResult:
 def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:
     """Describe the cluster of a run. It is no public method, because these classes are internal."""
     return result._cluster()
+
+
+def trials_of(result: RunResult) -> "list[Trial]":
+    """Return the extra runs that were made for a result. Later ones are added to this list."""
+    return result._trials
 
 
 def finish(

@@ -13,6 +13,9 @@ from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.violations.explanation import Explanation, Step, StoryLine
 from fencepost.model.bugs.released import FlawData
 
+#: A broken rule, with the partition, group or key on which it broke.
+Subject = tuple[str, str | None]
+
 
 class BaselineViolation(NamedTuple):
     """A violation of the same rule in the run without a plugin's changes."""
@@ -73,6 +76,11 @@ class ReportedViolation:
     requests: Sequence[Mapping[str, Any]] | None = None
     #: The JSON that it was read from, which may have the fields of another release. `replace` drops it.
     _stored: dict[str, Any] | None = field(default=None, init=False, compare=False, repr=False)
+
+    @property
+    def subject(self) -> Subject:
+        """Its rule and its object. The violations of one subject have one cause."""
+        return self.rule, self.key
 
     @property
     def lacks_details(self) -> bool:
@@ -187,6 +195,11 @@ def earliest_first(results: Iterable[Result]) -> list[tuple[str, Violation]]:
     """Return each violation with the name of its checker, in the order of a report."""
     violations = [(result.checker, violation) for result in results for violation in result.violations]
     return sorted(violations, key=lambda entry: (entry[1].time_us, entry[1].rule))
+
+
+def subjects_of(results: Iterable[Result]) -> list[Subject]:
+    """Return each broken rule with each of its objects, the earliest first."""
+    return list(dict.fromkeys((violation.rule, violation.key) for _, violation in earliest_first(results)))
 
 
 def violations_of(results: Iterable[Result]) -> list[ReportedViolation]:

@@ -6,9 +6,10 @@ from dataclasses import replace
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.checked_run.controller_flaws import subjects_of
-from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.run import run_alone
-from fencepost.harness.results.runs.result import RunResult, Subject
+from fencepost.harness.checked_run.variants import without_patch
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.reported import Subject
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from fencepost.harness.checked_run.kafka_code_checks import without_patch
 from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness

@@ -38,11 +38,12 @@ def drive(execution: Execution, until_us: int | None = None) -> Crash | None:
         else:
             execution.run_until(until_us)
     except Exception as error:
-        return _crash(error, execution.cluster.now_us)
+        return crash_of(error, execution.cluster.now_us)
     return None
 
 
-def _crash(error: Exception, time_us: int) -> Crash:
+def crash_of(error: Exception, time_us: int = 0) -> Crash:
+    """Describe an exception that has ended a run at this time."""
     if isinstance(error, PluginError):
         return Crash(str(error), "a plugin", time_us, "".join(traceback.format_exception(error)), is_of_plugin=True)
     frames = traceback.extract_tb(error.__traceback__)

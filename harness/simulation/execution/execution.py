@@ -165,8 +165,7 @@ class Execution:
         self._pause_us = config.client.session_timeout_us // 3
         self.recorder = Recorder()
         self.refusals = Counter[str]()
-        # A campaign would otherwise repeat each failing run, only to learn which flaws have acted in it.
-        self.acts = acts = Counter[type]() if acts is None and counts_refusals and spec.flaws else acts
+        self.acts = acts
         self.code_activity: CodeActivity | None = None
         self.cluster = self._new_cluster(spec, config, self.refusals if counts_refusals else None, acts)
         self.operator = self.cluster.operator if isinstance(self.cluster, MigrationCluster) else None

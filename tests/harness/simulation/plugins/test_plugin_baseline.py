@@ -18,9 +18,12 @@ from plugin_runs import (
 
 from fencepost import RunSpec
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.harness.checked_run.repairs import repair_gaps
+from fencepost.harness.checked_run.questions.repairs import _reliance
+from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.cli.commands.campaign.output import headline
 from fencepost.harness.results.analysis.baseline.measures import Measure
+from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -113,27 +116,39 @@ class Relies(Partition):
 KNOWN = "LeaderCandidateCompleteness"
 
 
+BLAMED, OPEN = "only the repair of ISR-EQUAL-EPOCH, which", "a run as released failed: boom"
+
+
 @pytest.mark.parametrize(
-    ("rule", "changed_seeds", "baseline_seeds", "is_blamed"),
+    ("rule", "changed", "baseline", "words"),
     [
-        (KNOWN, range(1, 6), (), True),
-        (KNOWN, (1, 2, 3), (), False),
-        (KNOWN, range(1, 6), (5,), False),
-        ("RuleOfNoFlaw", (1,), (), True),
-        ("RuleOfNoFlaw", (1,), (3,), False),
-        (KNOWN, (), (), False),
+        (KNOWN, "bbbb", "hhhh", BLAMED),
+        (KNOWN, "bbbh", "hhhh", None),
+        (KNOWN, "bbbb", "hhhb", None),
+        ("RuleOfNoFlaw", "bhhh", "hhhh", BLAMED),
+        ("RuleOfNoFlaw", "bhhh", "hhbh", None),
+        (KNOWN, "hhhh", "hhhh", None),
+        (KNOWN, "chhh", "hhhh", OPEN),
+        (KNOWN, "bbcb", "hhhh", OPEN),
+        (KNOWN, "bbbb", "hchh", OPEN),
     ],
 )
-def test_a_repair_is_named_only_if_chance_does_not_explain_the_violation(
-    rule: str, changed_seeds: tuple[int, ...], baseline_seeds: tuple[int, ...], is_blamed: bool
+def test_a_repair_is_named_only_if_neither_chance_nor_a_crash_explains_the_violation(
+    rule: str, changed: str, baseline: str, words: str | None
 ) -> None:
-    def broken_by(spec: RunSpec) -> list[str]:
-        seeds = changed_seeds if change_names(spec.plugins) else baseline_seeds
-        return [rule] if spec.seed in seeds and "ISR-EQUAL-EPOCH" in (spec.flaws or ()) else []
+    """In each timing, the rule breaks (b) or holds (h), or the run breaks it and crashes (c)."""
+
+    class Scripted(Trials):
+        def of(self, spec: RunSpec, is_measured: bool = False) -> Trial:
+            course = (changed if change_names(spec.plugins) else baseline)[spec.seed - 1]
+            if course == "h" or "ISR-EQUAL-EPOCH" not in spec.flaws:
+                return Trial(spec, "valid", is_whole=True)
+            crash = "boom" if course == "c" else None
+            return Trial(spec, "invalid", crash, not crash, [ReportedViolation(rule, "", "", 0)])
 
     write(LAST)
-    gaps = repair_gaps(RunSpec(1, plugins=["mine.py"]), broken_by)
-    assert ["only the repair of ISR-EQUAL-EPOCH, which" in gap.message for gap in gaps] == [True] * is_blamed
+    why = _reliance(RunSpec(1, plugins=["mine.py"]), Scripted([]))
+    assert words in why if words else why is None
 
 
 @pytest.mark.parametrize(
