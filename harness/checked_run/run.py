@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.kafka_code_checks import CodeExamination
-from fencepost.harness.checked_run.known_flaws import confirm_flaw, examine_doubts
 from fencepost.harness.checked_run.plugin_checks import add_baseline, examine_plugins, first_missing_event
+from fencepost.harness.checked_run.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
 from fencepost.harness.checked_run.questions.repairs import ask_about_repairs
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.results.runs.result import RunResult
@@ -47,19 +47,19 @@ def run(
     """
     with infrequent_gc():
         stops_at = until_rules if until_failure or until_rules else None
-        return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result(examines_doubts=True)
+        return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result()
 
 
 def run_alone(spec: "RunSpec") -> RunResult:
     """Run a spec only to see which rules it breaks, without the extra runs of plugins and of Kafka's code."""
     with infrequent_gc():
-        return SpecRun(spec, is_one_of_many=True).result(examines_plugins=False)
+        return CheckedExecution(spec, is_one_of_many=True).concluded()
 
 
 class SpecRun(CheckedExecution):
     """The simulation of one spec, with its checkers and with the extra runs that its verdict needs."""
 
-    def result(self, examines_plugins: bool = True, repeats: bool = True, examines_doubts: bool = False) -> RunResult:
+    def result(self, examines_plugins: bool = True, repeats: bool = True) -> RunResult:
         """Run to the end, and return the result. Call it once."""
         self.advance()
         results, trials = self.results, Trials(self.execution.recorder.events)
@@ -71,9 +71,8 @@ class SpecRun(CheckedExecution):
         if examines_plugins and self.spec.kafka_code is not None:
             of_code = CodeExamination(self.execution, results, _check_extra)
             of_code.examine(self.crash, repeats)
-        confirm_flaw(self.execution, results, lambda spec: trials.of(spec).verdict)
-        if examines_doubts:
-            examine_doubts(self.execution, results, lambda spec: trials.of(spec).verdict)
+        ask_about_late_end(self, trials)
+        ask_about_doubted_flaws(self, trials)
         result = self.concluded()
         trials.hand_over(self, result)
         if baseline is not None:

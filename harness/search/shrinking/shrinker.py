@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.results.analysis.causes import Causes
@@ -75,12 +76,8 @@ def attempt(candidate: CandidateSpec) -> FailedRun | None:
     try:
         check_spec(candidate.spec, candidate.spec.name)
         with infrequent_gc():
-            run = SpecRun(candidate.spec, stops_at=[candidate.rule])
-            return (
-                _failure(run.result(examines_plugins=False), candidate.rule)
-                if run.breaks(candidate.rule, candidate.until_us)
-                else None
-            )
+            run = CheckedExecution(candidate.spec, stops_at=[candidate.rule])
+            return _failure(run.concluded(), candidate.rule) if run.breaks(candidate.rule, candidate.until_us) else None
     except InputError:
         return None
 

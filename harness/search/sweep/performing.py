@@ -13,6 +13,7 @@ from functools import lru_cache
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
+from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
@@ -97,16 +98,16 @@ class CaseRun:
             return outcome.undecided([Gap(GapKind.NOT_CHECKED, why)])
         return outcome
 
-    def _in_copy(self, run: SpecRun) -> SeedOutcome:
+    def _in_copy(self, run: CheckedExecution) -> SeedOutcome:
         gc.disable()  # A collection would copy every page that the process shares with its parent.
         assert self.fault is not None
         run.execution.injector.replace_last(self.fault)
-        result = run.result(examines_plugins=False)
+        result = run.concluded()
         outcome = SeedOutcome(0, INVALID) if result.verdict == INVALID else self._concluded(run, result)
         outcome.result = None
         return outcome
 
-    def _concluded(self, run: SpecRun, result: RunResult) -> SeedOutcome:
+    def _concluded(self, run: CheckedExecution, result: RunResult) -> SeedOutcome:
         """Return the outcome of a run. It is set aside if the case's fault was skipped, or has displaced another."""
         outcome = outcome_of(self.config, result)
         outcome.refusals = run.execution.refusals.copy()
@@ -121,11 +122,11 @@ class CaseRun:
 
 
 @lru_cache(_MOST_BEGINNINGS)
-def _begun(beginning: Beginning) -> SpecRun:
+def _begun(beginning: Beginning) -> CheckedExecution:
     """Return the run at the end of its beginning. Its last fault never begins, and keeps a place for that of a case."""
     spec = beginning.spec
     never = Trigger(f"{SYNCED}state", from_us=spec.duration_us + 1)
     place = Fault("pause", 1, at_point=never, target={"role": "here"}, draws=0)
-    run = SpecRun(spec.with_schedule([*spec.schedule, place]), stops_at=(), is_search=True)
+    run = CheckedExecution(spec.with_schedule([*spec.schedule, place]), stops_at=(), is_search=True)
     drive(run.execution, beginning.until_us)
     return run

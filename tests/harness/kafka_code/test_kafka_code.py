@@ -146,7 +146,7 @@ def test_a_flaw_of_kafkas_code_is_accepted_only_by_its_own_name(flaw):
 @needs_java
 def test_a_flaw_explains_only_later_violations_of_its_object_that_need_no_patch():
     stuck = SpecRun(spec_with("4.3.0"))
-    result = stuck.result(examines_plugins=False)
+    result = stuck.concluded()
     stuck.execution.recorder.events = result.events
     subject = "ReassignmentEnds", "orders-0"
 
