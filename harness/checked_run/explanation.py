@@ -5,8 +5,8 @@ with one variation, such as one fault less. If it passes, that fault was needed,
 runs begin to differ. A budget of simulation work limits the replay and the experiments.
 """
 
-from fencepost.harness.checked_run.change_blame import blame_changes
 from fencepost.harness.checked_run.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
+from fencepost.harness.checked_run.questions.blame import blame_changes
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace

@@ -7,6 +7,7 @@ from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories.header import Header
 
 #: A change or a flaw shifts the timing of all that follows it, so one run without it proves little.
 _TIMINGS = 4
@@ -48,3 +49,13 @@ def in_experiment(spec: RunSpec, experiment: Experiment) -> RunSpec:
 def without_patch(spec: RunSpec) -> RunSpec:
     """Return the spec in which a patch's baseline decides."""
     return in_experiment(spec, Experiment(baseline_from_us=0)) if spec.has_patch else spec
+
+
+def without_override(spec: RunSpec, method: str) -> RunSpec:
+    """Return the spec in which a change lacks one method, given as "Class.method"."""
+    return replace(spec, plugins=tuple(replace(plugin, removed_overrides=(method,)) for plugin in spec.plugins))
+
+
+def baseline_of(spec: RunSpec, header: Header) -> RunSpec:
+    """Return a run's spec without its plugins' changes, and without its patch if that has decided differently."""
+    return without_any_change(without_patch(spec) if header.different_decisions else spec)
