@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.checking import CheckedExecution
-from fencepost.harness.checked_run.kafka_code_checks import CodeExamination
-from fencepost.harness.checked_run.plugin_checks import add_baseline, examine_plugins, first_missing_event
+from fencepost.harness.checked_run.questions.baseline import add_baseline, ask_for_baseline
+from fencepost.harness.checked_run.questions.determinism import ask_about_determinism, check_shared_state
+from fencepost.harness.checked_run.questions.kafka_code import ask_about_kafka_code, note_code_activity
 from fencepost.harness.checked_run.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
 from fencepost.harness.checked_run.questions.repairs import ask_about_repairs
 from fencepost.harness.checked_run.trials import Trials
@@ -18,7 +19,6 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -59,32 +59,26 @@ def run_alone(spec: "RunSpec") -> RunResult:
 class SpecRun(CheckedExecution):
     """The simulation of one spec, with its checkers and with the extra runs that its verdict needs."""
 
-    def result(self, examines_plugins: bool = True, repeats: bool = True) -> RunResult:
-        """Run to the end, and return the result. Call it once."""
+    def result(self, position: int = 0) -> RunResult:
+        """Run to the end, ask each question that applies, and return the result. Call it once.
+
+        position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
+        """
         self.advance()
-        results, trials = self.results, Trials(self.execution.recorder.events)
-        baseline = of_code = None
-        if examines_plugins and self.spec.plugins:
-            baseline = examine_plugins(self.execution, self.has_failed, self.crash is not None, repeats, _check_extra)
-            if baseline is not None and first_missing_event(self.execution.recorder.events, baseline.events):
-                ask_about_repairs(self, trials)
-        if examines_plugins and self.spec.kafka_code is not None:
-            of_code = CodeExamination(self.execution, results, _check_extra)
-            of_code.examine(self.crash, repeats)
+        trials = Trials(self.execution.recorder.events)
+        note_code_activity(self)
+        check_shared_state(self)
+        acts = ask_about_determinism(self, trials, position)
+        baseline = ask_for_baseline(self, trials)
+        controller_flaws = ask_about_kafka_code(self, trials, acts)
+        ask_about_repairs(self, trials)
         ask_about_late_end(self, trials)
         ask_about_doubted_flaws(self, trials)
         result = self.concluded()
+        result.controller_flaws = controller_flaws
+        add_baseline(result, baseline)
         trials.hand_over(self, result)
-        if baseline is not None:
-            add_baseline(result, baseline)
-        if of_code is not None:
-            of_code.add_to(result)
         return result
-
-
-def _check_extra(spec: "RunSpec") -> RunResult:
-    with ignoring_breakpoints():
-        return CheckedExecution(spec, is_one_of_many=True).concluded()
 
 
 def injects_no_fault(spec: "RunSpec") -> bool:

@@ -18,7 +18,6 @@ from dataclasses import replace
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.plugin_checks import SEEDS_PER_REPETITION
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.report.writing import report_failure
@@ -55,7 +54,7 @@ def simulate_seed(
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
-        result = run.result(repeats=(seed - config.first) % SEEDS_PER_REPETITION == 0)
+        result = run.result(position=seed - config.first)
         name_flaws(result, hints=Hints(run.execution.acts, earlier_flaws))
         outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request

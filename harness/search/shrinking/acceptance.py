@@ -5,11 +5,10 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.harness.checked_run.controller_flaws import subjects_of
 from fencepost.harness.checked_run.run import run_alone
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.violations.reported import Subject
+from fencepost.harness.results.violations.reported import Subject, subjects_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -48,7 +47,7 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     """
     if not accepted or result.verdict != INVALID or result.stopped_at is not None:
         return None
-    subjects, has_code = subjects_of(result.results), result.spec.kafka_code is not None
+    subjects, has_code = set(subjects_of(result.results)), result.spec.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_rule.get(subject[0], ())) for subject in subjects]
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
@@ -64,7 +63,7 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
 
 
 def _broken_by(spec: RunSpec) -> set[Subject]:
-    return subjects_of(run_alone(spec).results)
+    return set(subjects_of(run_alone(spec).results))
 
 
 def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:
@@ -78,7 +77,7 @@ def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Col
     others = tuple(flaw for flaw in spec.flaws or () if flaw not in accepted)
     # A baseline has no shortcuts, so its timing would differ from that of a run without changes.
     released = replace(without_changes(spec) if change_names(spec.plugins) else spec, bugs=(), flaws=own)
-    if released != spec and not subjects_of(result.results) <= _broken_by(released):
+    if released != spec and not set(subjects_of(result.results)) <= _broken_by(released):
         return False
     if of_model and result.header.different_decisions and not of_model <= _broken_by(without_patch(released)):
         return False

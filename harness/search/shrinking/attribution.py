@@ -20,7 +20,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.controller_flaws import is_known_for
+from fencepost.harness.checked_run.questions.controller_flaws import is_known_for
 from fencepost.harness.checked_run.run import run_alone
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.order import rules, worst_first

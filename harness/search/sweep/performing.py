@@ -90,7 +90,7 @@ class CaseRun:
         spec = self.beginning.spec if self.heal_us is None else healed_at(self.beginning.spec, self.heal_us)
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = SpecRun(spec, self.config.sought if self.config.search_only else None, is_search=True)
-        result = run.result(repeats=self.fault is None)
+        result = run.result(position=0 if self.fault is None else 1)  # The case without a fault comes first.
         name_flaws(result, hints=Hints(run.execution.acts, self.earlier_flaws))
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):

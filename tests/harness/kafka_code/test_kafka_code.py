@@ -17,13 +17,16 @@ from command_line import in_process
 from prerequisites import providing
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.controller_flaws import FlawSearch
-from fencepost.harness.checked_run.run import SpecRun, run, run_alone
+from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
+from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.java.distributions import javac_command, kafka_artifacts
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.builds import changed_classes, jvm_with
 from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
+from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
@@ -150,15 +153,20 @@ def test_a_flaw_explains_only_later_violations_of_its_object_that_need_no_patch(
     stuck.execution.recorder.events = result.events
     subject = "ReassignmentEnds", "orders-0"
 
-    def flaws(act, check=run_alone):
-        return FlawSearch(stuck.execution, result.results, [act], (), check).flaws()[subject]
+    def flaws(act, other=None):
+        trials = Trials(result.events)
+        if other is not None:
+            trials.of = lambda _: other
+        return FlawSearch(stuck, trials, [act], ()).flaws()[subject]
 
+    passed = Trial(result.spec, "valid", is_whole=True)
     assert flaws(act := Act(1, STUCK, "orders-0")) == (STUCK,)
     assert flaws(act._replace(object="orders-1")) == ()
     assert flaws(act._replace(time_us=result.end_us + 1)) == ()
-    assert flaws(act, lambda _: result) == ()  # its repair does not help
+    assert flaws(act, replace(passed, violations=violations_of(result.results))) == ()  # its repair does not help
+    assert flaws(act, replace(passed, crash="the JVM has ended")) is None
     stuck.execution.code_activity.differences.append((2, {"orders-0"}))
-    assert flaws(act, lambda _: replace(result, results=[])) is None
+    assert flaws(act, passed) is None
     result.controller_flaws = {(one.rule, one.key): None for part in result.results for one in part.violations}
     assert acceptance(result, "known") is GapKind.NOT_CHECKED
 

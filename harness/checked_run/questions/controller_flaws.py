@@ -7,28 +7,22 @@ A flaw explains a violation only if all of this holds:
 3. A patch has no part in it. Either the baseline has the same violation, or the flaw is known to do such harm and does
    it without any later decision of the patch about that object.
 
-If only the first two hold, the cause is open.
+If only the first two hold, or an extra run shows nothing, the cause is open.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
-from functools import cache
+from collections.abc import Collection, Iterable, Sequence
 
-from fencepost.checkers.core.findings import Result
+from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.kafka_code.flaw_tracing import CONTROLLER, Act, controller_flaws
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
+from fencepost.harness.results.runs.result import FlawsBySubject
+from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.bugs.catalogue import all_entries
-
-
-def subjects_of(results: Iterable[Result]) -> set[Subject]:
-    """Return each broken rule with each partition, group or key on which it broke."""
-    return {(violation.rule, violation.key) for result in results for violation in result.violations}
 
 
 def is_known_for(flaw: str, rule: str) -> bool:
@@ -42,24 +36,16 @@ class FlawSearch:
 
     acts: those of all known flaws in it.
     usual: what the baseline breaks; without a patch, what the run breaks.
-    check: runs and checks another spec.
     """
 
-    def __init__(
-        self,
-        execution: Execution,
-        results: Sequence[Result],
-        acts: Sequence[Act],
-        usual: Collection[Subject],
-        check: Callable[[RunSpec], RunResult],
-    ) -> None:
+    def __init__(self, run: CheckedExecution, trials: Trials, acts: Sequence[Act], usual: Collection[Subject]) -> None:
+        execution, results = run.execution, run.results
         assert execution.code_activity is not None
-        spec = self._spec = execution.spec
+        self._spec, self._trials = run.spec, trials
         self._activity, self._results, self._usual = execution.code_activity, results, usual
-        self._broken_in = cache(lambda experiment: subjects_of(check(in_experiment(spec, experiment)).results))
         self._violations: dict[Subject, list[ReportedViolation]] = {}
         for violation in violations_of(results):
-            self._violations.setdefault((violation.rule, violation.key), []).append(violation)
+            self._violations.setdefault(violation.subject, []).append(violation)
         causes = Causes(execution.header, execution.recorder.events)
         self._objects = {subject: _objects_of(first, causes) for subject, (first, *_) in self._violations.items()}
         self._acts = {
@@ -82,12 +68,17 @@ class FlawSearch:
             (suspected, frozenset(controller_flaws(self._activity.code.release))),
         ):
             for subject, acts in suspects.items():
-                if found[subject] == () and subject not in self._broken_in(
-                    Experiment(repairs=repairs, objects=objects)
-                ):
-                    flaws = tuple(dict.fromkeys(act.flaw for act in acts))
-                    found[subject] = flaws if self._is_only_cause(subject, acts) else None
+                if found[subject] != ():
+                    continue
+                repaired = self._answer(Experiment(repairs=repairs, objects=objects), subject)
+                if repaired is Answer.HELD and self._is_only_cause(subject, acts):
+                    found[subject] = tuple(dict.fromkeys(act.flaw for act in acts))
+                elif repaired is not Answer.BROKE:
+                    found[subject] = None
         return found
+
+    def _answer(self, experiment: Experiment, subject: Subject) -> Answer:
+        return self._trials.answer(in_experiment(self._spec, experiment), subject)
 
     def _concerns(self, subject: Subject, objects: Iterable[str]) -> bool:
         return any(one == CONTROLLER or one in self._objects[subject] or topic_of(one) == subject[1] for one in objects)
@@ -109,7 +100,7 @@ class FlawSearch:
         return (
             subject in self._usual
             or (is_known_for(acts[-1].flaw, rule) and not self._concerns(subject, later))
-            or subject in self._broken_in(Experiment(baseline_from_us=from_us))
+            or self._answer(Experiment(baseline_from_us=from_us), subject) is Answer.BROKE
         )
 
 

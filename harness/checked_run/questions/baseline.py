@@ -1,0 +1,39 @@
+"""What happens without the plugins' changes and the patch of Kafka's code? That run is the baseline."""
+
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.variants import baseline_of
+from fencepost.harness.results.analysis.baseline.measures import measured
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.simulation.execution.plugin_use import without_changes
+from fencepost.harness.simulation.plugins.plugin import change_names
+
+
+def ask_for_baseline(run: CheckedExecution, trials: Trials) -> Trial | None:
+    """Return the baseline, if the run needs and has one. Note the changes that have only altered the history."""
+    if run.crash or (usual := baseline_of(run.spec, run.header)) is run.spec:
+        return None
+    baseline = trials.of(usual, is_measured=True)
+    if baseline.crash:
+        run.leave_open(GapKind.NOT_CHECKED, f"the run has no baseline: {baseline.crash}")
+        return None
+    if baseline.differs and (names := change_names(run.spec.plugins)):
+        answers = run.header.different_answers or {}
+        answered = {method.partition(".")[0] for method, number in answers.items() if number}
+        # A change without a different answer has made a difference only if the history is another one without it.
+        others = {name: trials.of(without_changes(run.spec, [name])) for name in names if name not in answered}
+        run.header.history_changed_by = [name for name, other in others.items() if other.differs and not other.crash]
+    return baseline
+
+
+def add_baseline(result: RunResult, baseline: Trial | None) -> None:
+    """Put the baseline's violations into a result, and the figures of both. A patch that never differed is its own."""
+    if baseline is not None and any(one.violations for one in result.results):
+        result.violations_without_change = baseline.violations
+        result.rules_without_change = sorted(baseline.rules) if change_names(result.spec.plugins) else None
+    if result.stopped_at is None and result.crash is None and (baseline or result.header.different_decisions == 0):
+        own = measured(result.header, result.events, result.claims)
+        usual = own if baseline is None else baseline.measures
+        result.figures = {measure: (usual[measure], own[measure]) for measure in own if measure in usual}
