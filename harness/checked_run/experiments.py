@@ -8,11 +8,10 @@ on every machine.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.suite.settlement import conclude
-from fencepost.harness.checked_run.online_checker import OnlineChecker
+from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.checked_run.trials import attempt
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.explanation import ExperimentResult
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -28,7 +27,6 @@ PASSES, FAILS, FAILS_OTHERWISE = "passes", "fails", "fails otherwise"
 #: Recording and checking an event takes as long as this many callbacks of the scheduler.
 _EVENT_WORK = 8
 _SLICE_US = 200_000
-_BATCH_EVENTS = 256
 #: A fault is moved by its own duration, but at least by this much.
 _MIN_SHIFT_US = 500_000
 
@@ -121,20 +119,20 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
 
     faults: the indexes of the faults that were injected before the violation.
     """
-    try:
-        execution = Execution(variation.spec)
+
+    def perform(run: CheckedExecution) -> RunResult:
         if variation.without is not None:
-            execution.leave_out(variation.without)
-        checker = OnlineChecker(execution, (rule,), _BATCH_EVENTS)
-        if not budget.run(execution, execution.phases.latest_us + 1):
-            return None
-    except Exception:  # The failure that is being explained must still be reported.
+            run.execution.leave_out(variation.without)
+        if not budget.run(run.execution, run.execution.phases.latest_us + 1):
+            raise TimeoutError("the budget has ended")
+        return run.concluded()
+
+    trial, result = attempt(variation.spec, perform, stops_at=rule)
+    # It may lack faults and operations, and so have nothing to compare: that is its purpose.
+    if result is None or trial.crash or not (trial.rules or trial.is_whole):
         return None
-    results, events = checker.results(), execution.recorder.events
-    rules = list(dict.fromkeys(violation.rule for result in results for violation in result.violations))
-    if not rules and not _has_checked(execution, results):
-        return None
-    happened = {fault.fault for fault in HistoryIndex(execution.header, events).faults}
+    rules, events = trial.rules, result.events
+    happened = {fault.fault for fault in HistoryIndex(result.header, events).faults}
     if rule in rules:
         outcome = FAILS
     elif rules:
@@ -143,9 +141,3 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
         outcome = PASSES
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
     return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())
-
-
-def _has_checked(execution: Execution, results: Sequence[Result]) -> bool:
-    """Return whether a changed run was checked to its end. It may lack faults and operations: that is its purpose."""
-    gaps = conclude(execution.header, execution.recorder.events, results).gaps
-    return not any(gap.kind.reported in (GapKind.CRASH, GapKind.UNFINISHED) for gap in gaps)

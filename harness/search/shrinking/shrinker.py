@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.checked_run import trials
 from fencepost.harness.checked_run.checking import CheckedExecution
-from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
@@ -119,7 +119,8 @@ def _harm_of_patch(result: RunResult, rule: str) -> set[str]:
     if not result.spec.has_patch:
         return set()
     until_us = None if result.stopped_at is None else result.end_us + _LATER_US
-    return set() if SpecRun(without_patch(result.spec), [rule]).breaks(rule, until_us) else {"needs the patch"}
+    baseline, _ = trials.attempt(without_patch(result.spec), lambda run: run.concluded(until_us), stops_at=rule)
+    return set() if baseline.crash or rule in baseline.rules else {"needs the patch"}
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
