@@ -10,7 +10,14 @@ from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import without_flaws
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.reported import Subject
 from fencepost.harness.simulation.workload.careful_clients import with_epoch_per_transaction
+
+
+def recognised_in(result: RunResult) -> set[Subject]:
+    """Return the rules, each with an object, whose violations a checker has put down to KAFKA-17754."""
+    return {(one.rule, one.key) for checker in result.results for one in checker.violations if one.flaw}
 
 
 def ask_about_late_end(run: CheckedExecution, trials: Trials) -> None:

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.harness.checked_run.run import run_alone
-from fencepost.harness.checked_run.variants import without_patch
+from fencepost.harness.checked_run.questions.known_flaws import recognised_in
+from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.variants import with_flaws, without_any_change, without_flaws, without_patch
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import Subject, subjects_of
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.execution.plugin_use import without_changes
-from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
@@ -20,8 +20,6 @@ from fencepost.model.bugs.released import flaws_of
 
 #: As a value of `--accept`: every flaw of the release.
 KNOWN = "known"
-#: A flaw less shifts the timing, so the repaired model gets this many seeds to break a rule too.
-_REPAIRED_SEEDS = 4
 
 
 def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
@@ -62,33 +60,23 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     return Gap(GapKind.NOT_CHECKED, why) if has_code else None
 
 
-def _broken_by(spec: RunSpec) -> set[Subject]:
-    return set(subjects_of(run_alone(spec).results))
-
-
 def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:
     """Return whether nothing else in the run breaks the same rules: another flaw, a bug, a change or a setting.
 
-    Attribution looks at rules. It does not tell apart two violations of one rule, or a cause from a shift in timing.
+    Attribution does not tell apart two violations on one object, or a cause from a shift in timing.
     of_model: the violations that it has traced, as opposed to those of Kafka's own code.
     """
-    spec, broken = result.spec, {rule for rule, _ in of_model}
-    own = spec.flaws and tuple(flaw for flaw in spec.flaws if flaw in accepted)
-    others = tuple(flaw for flaw in spec.flaws or () if flaw not in accepted)
-    # A baseline has no shortcuts, so its timing would differ from that of a run without changes.
-    released = replace(without_changes(spec) if change_names(spec.plugins) else spec, bugs=(), flaws=own)
-    if released != spec and not set(subjects_of(result.results)) <= _broken_by(released):
+    spec, trials = result.spec, Trials.after(result)
+    released = with_flaws(replace(without_any_change(spec), bugs=()), accepted)
+    if not set(subjects_of(result.results)) <= set(trials.of(released).subjects):
         return False
-    if of_model and result.header.different_decisions and not of_model <= _broken_by(without_patch(released)):
+    patch_differs = of_model and result.header.different_decisions
+    if patch_differs and not of_model <= set(trials.of(without_patch(released)).subjects):
         return False
     # The repaired model has the flaws that checkers recognise, so their violations would recur.
-    recognised = {violation.rule for checker in result.results for violation in checker.violations if violation.flaw}
-    if broken <= recognised:
-        return True
-    controls = [replace(spec, flaws=others)]
-    controls += [replace(spec, flaws=(), seed=spec.seed + shift) for shift in range(1, _REPAIRED_SEEDS)]
-    for control in controls:
-        again = run_alone(control)
-        if again.crash is not None or any(rule in broken - recognised for rule, _ in subjects_of(again.results)):
-            return False
-    return True
+    rules = sorted({rule for rule, _ in of_model - recognised_in(result)})
+    return all(
+        trials.answer(without_flaws(spec, accepted), rule) is Answer.HELD
+        and trials.in_any_timing(with_flaws(spec, ()), rule) is Answer.HELD
+        for rule in rules
+    )

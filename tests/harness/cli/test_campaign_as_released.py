@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
+from extra_runs import extra_runs
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
@@ -82,14 +83,13 @@ def test_only_the_flaw_behind_a_failure_accepts_it(names: list[str], expected: b
     assert is_accepted(flawed("REASSIGNMENT-STUCK"), *names) == expected
 
 
-@pytest.mark.parametrize(("name", "alone"), [("known", []), ("REASSIGNMENT-STUCK", [("REASSIGNMENT-STUCK",)])])
-def test_accepted_flaws_are_tried_alone_only_beside_others_and_with_the_same_settings(
-    monkeypatch: pytest.MonkeyPatch, name: str, alone: list[tuple[str, ...]]
+@pytest.mark.parametrize("name", ["known", "REASSIGNMENT-STUCK"])
+def test_accepted_flaws_are_tried_alone_once_and_with_the_same_settings(
+    monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    reruns = []
-    monkeypatch.setattr(acceptance, "run_alone", lambda spec: reruns.append(spec) or run_alone(spec))
+    reruns = extra_runs(monkeypatch)
     assert is_accepted(spec := flawed("REASSIGNMENT-STUCK"), name)
-    assert [one.flaws for one in reruns if "REASSIGNMENT-STUCK" in one.flaws] == alone
+    assert [one.flaws for one in reruns if "REASSIGNMENT-STUCK" in one.flaws] == [("REASSIGNMENT-STUCK",)]
     assert all(one.properties == spec.properties for one in reruns)
 
 
