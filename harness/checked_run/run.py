@@ -50,12 +50,6 @@ def run(
         return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result()
 
 
-def run_alone(spec: "RunSpec") -> RunResult:
-    """Run a spec only to see which rules it breaks, without the extra runs of plugins and of Kafka's code."""
-    with infrequent_gc():
-        return CheckedExecution(spec, is_one_of_many=True).concluded()
-
-
 class SpecRun(CheckedExecution):
     """The simulation of one spec, with its checkers and with the extra runs that its verdict needs."""
 

@@ -19,7 +19,7 @@ _KEPT_SEEDS = 100
 class Breach:
     """The runs that broke one rule and, as released, did so because of the same flaws.
 
-    outcome, violation: the first of these runs, and its first violation of the rule.
+    outcome, violation: the first of these runs, and its first such violation.
     seeds: the first of them.
     """
 
@@ -59,14 +59,12 @@ class BrokenRules:
         """Count the outcome of the next seed."""
         if outcome.verdict != INVALID and not outcome.is_accepted:
             return
-        firsts: dict[str, ReportedViolation] = {}
+        firsts: dict[tuple[object, ...], ReportedViolation] = {}
         for violation in worst_first(outcome.violations):
-            # The flaws are attached to only one violation of each rule.
-            if violation.rule not in firsts or violation.flaws is not None:
-                firsts[violation.rule] = violation
-        for rule, violation in firsts.items():
-            key = rule, violation.flaws is None, _flaw_ids(violation), outcome.is_accepted
-            breach = self._breaches.setdefault(key, Breach(outcome, violation))
+            key = violation.rule, violation.flaws is None, _flaw_ids(violation), outcome.is_accepted
+            firsts.setdefault(key, violation)
+        for cause, violation in firsts.items():
+            breach = self._breaches.setdefault(cause, Breach(outcome, violation))
             breach.runs += 1
             if len(breach.seeds) < _KEPT_SEEDS:
                 breach.seeds.append(outcome.seed)

@@ -31,7 +31,7 @@ from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.shrinking.acceptance import acceptance_of
-from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.errors import StoreError
 
@@ -55,7 +55,7 @@ def simulate_seed(
     with infrequent_gc():
         run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
         result = run.result(position=seed - config.first)
-        name_flaws(result, hints=Hints(run.execution.acts, earlier_flaws))
+        name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
         outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.

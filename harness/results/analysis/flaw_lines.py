@@ -11,7 +11,10 @@ from fencepost.histories.text.plurals import count
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     """Return a line for the rules that no known flaw of Kafka explains, then one for each flaw that does."""
     traced = [violation for violation in violations if violation.flaws is not None]
-    unexplained = dict.fromkeys(violation.rule for violation in traced if not violation.flaws)
+    explained = {violation.rule for violation in traced if violation.flaws}
+    unexplained = dict.fromkeys(
+        f"{one.rule} on {one.key}" if one.rule in explained and one.key else one.rule for one in traced if not one.flaws
+    )
     lines = [f"no known flaw of this release explains {joined(unexplained)}"] if unexplained else []
     lines += [f"{flaw['id']}: {flaw['summary']}" for violation in traced for flaw in violation.flaws or ()]
     return list(dict.fromkeys(lines))

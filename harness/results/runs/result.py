@@ -79,11 +79,12 @@ class RunResult:
     explained: the fields that explain each violation, by its position in `report`, once they are known.
     gaps: the reasons of `evidence`, with their kinds.
     claims: what the run was to show, and whether each held, was violated, was waived or is open.
-    flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if none explains it.
+    flaws_by_rule: as released, the ids of the flaws behind each rule that was traced; empty if one violation has none.
     rules_without_change: for a failure with a plugin's change, the rules that the same spec breaks without the change.
-    violations_without_change: the violations of those rules.
+    violations_without_change: for a failure with a change or a patch, the violations of its baseline.
     figures: with a plugin's change, each measure of the run without it and of this one, such as `lost_records`.
     controller_flaws: with Kafka's own code, the known flaws of its controller behind each (rule, key).
+    flaws_by_subject: the flaws behind each (rule, key) that was traced; empty if none explains it, and None if open.
     """
 
     spec: "RunSpec"
@@ -109,6 +110,7 @@ class RunResult:
     violations_without_change: "Sequence[ReportedViolation]" = ()
     figures: "Figures" = field(default_factory=dict)
     controller_flaws: FlawsBySubject = field(default_factory=dict)
+    flaws_by_subject: FlawsBySubject = field(default_factory=dict)
     _trials: "list[Trial]" = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:

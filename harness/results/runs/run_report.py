@@ -1,6 +1,6 @@
 """Turns a run's result into its report, and stores the run."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -32,7 +32,6 @@ from fencepost.harness.results.violations.reported import (
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.plugins.plugin import plugins_in
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.store import RunWriter
@@ -83,11 +82,7 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
     report = verdict_report(
         result.conclusion, result.digest, result.header, result.events, result.results, result.explained, start
     )
-    _add_flaws(report.violations, result.spec, result.flaws_by_rule)
-    if result.rules_without_change is not None:
-        for violation in report.violations:
-            violation.without_change = result.rules_without_change
-            violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)
+    add_known_causes(report.violations, result)
     has_ended = result.crash is None and result.stopped_at is None
     facts = RunFacts(
         bugs=result.spec.bugs,
@@ -185,10 +180,11 @@ def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
     return replace(violation.explanation, steps=steps, is_about_servers=True, before=causes.before(violation, steps))
 
 
-def _add_flaws(
-    violations: Sequence[ReportedViolation], spec: RunSpec, flaws_by_rule: Mapping[str, Sequence[str]]
-) -> None:
-    """Attach to the first violation of each rule the known flaws that were found to cause it."""
-    for rule, flaws in flaws_by_rule.items():
-        first = next(violation for violation in violations if violation.rule == rule)
-        first.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]
+def add_known_causes(violations: Sequence[ReportedViolation], result: RunResult) -> None:
+    """Attach to each violation of a result what extra runs have shown: its flaws, and its like in the baseline."""
+    spec = result.spec
+    for violation in violations:
+        if (flaws := result.flaws_by_subject.get(violation.subject)) is not None:
+            violation.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]
+        violation.without_change = result.rules_without_change
+        violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)

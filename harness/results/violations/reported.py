@@ -29,7 +29,7 @@ class BaselineViolation(NamedTuple):
     def nearest(cls, violation: "ReportedViolation", of_baseline: Iterable["ReportedViolation"]) -> Self | None:
         """Return the baseline's violation of this rule that is most like this one, if there is any."""
         same = [cls(one.time_us, one.node, one.key, one.message) for one in of_baseline if one.rule == violation.rule]
-        return min(same, key=lambda one: not one.is_same_as(violation), default=None)
+        return min(same, key=lambda one: (one.key != violation.key, not one.is_same_as(violation)), default=None)
 
     def is_same_as(self, violation: "ReportedViolation") -> bool:
         """Return whether both have the same time, node and key."""
@@ -45,7 +45,7 @@ class ReportedViolation:
     faults: on real servers, the faults that were in force.
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
     without_change: with a plugin's change, the rules that the same run breaks without the change.
-    in_baseline: if this rule is among them, its violation there.
+    in_baseline: if the baseline of a change or a patch breaks this rule too, the most similar violation there.
     kafka_findings: with Kafka's own code, those of its run.
     story: in an application's run, what happened to the first affected record.
     client_bug: the id of the known bug of a client library that explains the violation.

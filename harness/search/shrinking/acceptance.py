@@ -47,7 +47,7 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
         return None
     subjects, has_code = set(subjects_of(result.results)), result.spec.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
-    traced = [of_code.get(subject, result.flaws_by_rule.get(subject[0], ())) for subject in subjects]
+    traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
     if result.gaps:

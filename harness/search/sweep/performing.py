@@ -24,7 +24,7 @@ from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
-from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
 from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -91,7 +91,7 @@ class CaseRun:
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = SpecRun(spec, self.config.sought if self.config.search_only else None, is_search=True)
         result = run.result(position=0 if self.fault is None else 1)  # The case without a fault comes first.
-        name_flaws(result, hints=Hints(run.execution.acts, self.earlier_flaws))
+        name_flaws(result, earlier=self.earlier_flaws)
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):
             why = "a copy of the run did not pass, and its replay took another course"

@@ -10,16 +10,16 @@ from extra_runs import extra_runs
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
-from fencepost.harness.checked_run.run import run, run_alone
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
-from fencepost.harness.search.shrinking import acceptance, attribution
+from fencepost.harness.search.shrinking import acceptance
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
-from fencepost.harness.search.shrinking.attribution import Hints, name_flaws
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.as_released import as_released
@@ -139,19 +139,18 @@ def test_accept_refuses_what_is_no_flaw_of_the_release(fencepost: Command, argum
 def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, accepted: tuple[str, ...], traced: list[bool]
 ) -> None:
-    reruns = []
-    monkeypatch.setattr(attribution, "run_alone", lambda spec: reruns.append(spec.seed) or run_alone(spec))
+    reruns = extra_runs(monkeypatch)
     subject = SimulatedSeeds(flawed("REASSIGNMENT-STUCK"))
     campaign = Campaign(CampaignConfig(subject, 0, 4, 1, tmp_path, accepted=accepted))
     for seed in range(4):
         campaign.add(simulate_seed(campaign.config, seed, Guidance(), 0, campaign.earlier_flaws(seed)))
-    assert [seed in reruns for seed in range(4)] == traced
+    assert [any(one.seed == seed for one in reruns) for seed in range(4)] == traced
     assert [(one.runs, one.flaw_ids) for one in campaign.broken.worst_first()] == [(4, ("REASSIGNMENT-STUCK",))]
 
 
 def test_a_flaw_that_has_not_acted_is_not_reused() -> None:
     result = run(flawed("REASSIGNMENT-STUCK"))
-    name_flaws(result, hints=Hints(earlier=[("ReassignmentEnds", ("LATE-GROUP-COMMIT",))]))
+    name_flaws(result, earlier=[("ReassignmentEnds", ("LATE-GROUP-COMMIT",))])
     assert result.flaws_by_rule == {"ReassignmentEnds": ("REASSIGNMENT-STUCK",)}
 
 

@@ -71,8 +71,8 @@ def doubtful_runs(campaign: Campaign) -> list[str]:
     accepted = set(campaign.config.accepted)
 
     def is_doubtful(outcome: SeedOutcome) -> bool:
-        covered = {one.rule for one in outcome.violations if one.flaws and {f["id"] for f in one.flaws} <= accepted}
-        return not outcome.is_accepted and covered == {one.rule for one in outcome.violations}
+        covered = (one.flaws and {flaw["id"] for flaw in one.flaws} <= accepted for one in outcome.violations)
+        return not outcome.is_accepted and all(covered)
 
     return list(dict.fromkeys(one.outcome.name for one in campaign.broken.worst_first() if is_doubtful(one.outcome)))
 
