@@ -11,6 +11,7 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run_report import add_known_causes
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.explanation import ChangeBlame, Explanation
 from fencepost.harness.results.violations.order import lowest_first
@@ -26,8 +27,12 @@ MAX_FAULTS = 8
 
 
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
-    """Add the explanation of one violation to a run's result: the first of `rule`, or else the leading one."""
+    """Add the explanation of one violation to a run's result: the first of `rule`, or else the leading one.
+
+    Call `name_flaws` first, so that a violation leads which no flaw explains.
+    """
     violations = violations_of(result.results)
+    add_known_causes(violations, result)
     violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
     if violation is None or not WORK:
         return

@@ -18,6 +18,7 @@ from fencepost.harness.results.report.writing import CheckedRun, write_report
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.runtime.frameworks.of_hypothesis import current_example, is_final
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.histories.errors import FencepostError
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ def store_failed_run(result: RunResult, test: str) -> Path:
     number = _current.number(test, result.digest)
     owner = test if number == 1 else f"{test} run {number}"
     if is_shown():
+        name_flaws(result)
         explain(result)
     directory = store_run(result, context.folder / context.store, name=_name(owner), test=owner)
     if is_shown():

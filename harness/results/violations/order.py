@@ -11,6 +11,21 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 
 
 def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
+    """Order violations by their layer, but begin with those that nothing known explains.
+
+    Known are a flaw of Kafka, a bug of a client library, and the same violation in the baseline of a change or a patch.
+    """
+    violations = list(violations)
+    known = {
+        one.subject
+        for one in violations
+        if one.flaws or one.client_bug or (one.in_baseline is not None and one.in_baseline.key == one.key)
+    }
+    new = [violation for violation in violations if violation.subject not in known]
+    return _by_layer(new) + _by_layer(violation for violation in violations if violation.subject in known)
+
+
+def _by_layer(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
     """Order violations by the layer of the system that they are about, consensus first. Equal ones keep their order.
 
     A missed deadline only says that something is stuck. So it does not lead if a safety rule broke on the same

@@ -117,8 +117,8 @@ def shrink_spec(
         if whole.spec.flaws is not None:
             with contextlib.suppress(StoreError):
                 store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
-        explain(whole, shrinker.rule)
         name_flaws(whole, shrinker.rule)
+        explain(whole, shrinker.rule)
     try:
         store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
         unstored = report_failure(whole, replace(report_of(whole), shrunk_from=digest))

@@ -22,6 +22,7 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.plugins.plugin import (
     Plugin,
     functions_in,
@@ -55,6 +56,7 @@ def replay_edited(
         result = run(spec, watch=watch)
         if code is not None:  # the explanation repeats the run, and must not stop at breakpoints again
             result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
+        name_flaws(result, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
     stored_rules = {violation.rule for violation in compared.report.violations}

@@ -78,8 +78,8 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     with ProgressDisplay() as watch:
         result = runs.run(spec, watch=watch)
         click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
-        explain(result, watch=watch)
         name_flaws(result, watch=watch)
+        explain(result, watch=watch)
     report = run_report.report_of(result, not_modelled)
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
     try:
