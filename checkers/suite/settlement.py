@@ -38,7 +38,7 @@ _MAY_BE_IDLE = (
     ClaimKind.RECOVERY,
 )
 
-_DOUBTED = Gap(
+DOUBTED = Gap(
     GapKind.NOT_CHECKED,
     "the failure needs a flaw that only the model has shown; try the schedule with `fencepost real kafka`, or "
     "count that flaw with --as-released",
@@ -98,7 +98,7 @@ def _discount_doubted(rules: Sequence[str], claims: Claims) -> None:
             checks = claim.rules.get(rule, Checks())
             if claim.refuted_by.pop(rule, 0) or checks.violated:
                 checks.violated = 0
-                claim.leave_open(_DOUBTED)
+                claim.leave_open(DOUBTED)
 
 
 def _close(header: Header, requested: Sequence[ClaimId], claims: Claims) -> None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
+from fencepost.checkers.suite.settlement import DOUBTED
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import with_flaws, without_any_change, without_flaws, without_patch
@@ -43,15 +44,16 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
 
     With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
     """
-    if not accepted or result.verdict != INVALID or result.stopped_at is not None:
+    has_failed = result.verdict == INVALID or result.header.doubted_rules
+    if not accepted or not has_failed or result.stopped_at is not None:
         return None
     subjects, has_code = set(subjects_of(result.results)), result.spec.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
-    if result.gaps:
-        return Gap(GapKind.NOT_CHECKED, result.gaps[0].message) if has_code else None
+    if gaps := [gap for gap in result.gaps if gap != DOUBTED]:
+        return Gap(GapKind.NOT_CHECKED, gaps[0].message) if has_code else None
     if None not in traced and _has_no_other_cause(result, subjects - of_code.keys(), accepted):
         named = sorted({flaw for flaws in traced for flaw in flaws or ()})
         return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
