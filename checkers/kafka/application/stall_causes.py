@@ -4,6 +4,7 @@ from fencepost.checkers.kafka.application.groups import GroupLag, crash_rounds
 from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.logins import blame_of, open_refusals
 from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.reset_policy import began_at_end
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
@@ -58,8 +59,7 @@ def why_stalled(
     if has_ended and not reader.app_header.was_stopped:
         return Party.APPLICATION.blamed("it ended by itself", "Keep polling after an error or an empty poll")
     if group_lag.has_jumped:
-        why = "its consumer went on behind records that it had not fetched, as auto.offset.reset=latest does"
-        return Party.APPLICATION_OR_LIBRARY.blamed(why, "Set auto.offset.reset=earliest")
+        return began_at_end("its consumer went on behind records that it had not fetched")
     if group_lag.is_delivered:
         return Party.APPLICATION_OR_LIBRARY.blamed("the records were fetched, but not committed")
     assert group_lag.oldest is not None

@@ -24,6 +24,7 @@ class Party(Enum):
     LIBRARY = "The client library"
     APPLICATION_OR_LIBRARY = "The application or its client library"
     SETTING = "A setting"
+    SETTING_OR_APPLICATION = "A setting or the application"
     CLUSTER = "The cluster"
     PROTOCOL = "Kafka's protocol"
 

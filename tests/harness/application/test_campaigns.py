@@ -300,7 +300,7 @@ def test_retention_has_happened_only_if_it_has_passed_the_committed_offset(commi
 def test_retention_excuses_only_the_deleted_records(fencepost: Command, reset: str, code: int) -> None:
     options = ("--feed", "orders:25/s", "--duration", "12s", "--schedule", "retention")
     found, data = executed(fencepost, *AS_PIPELINE, *options, *program(PIPELINE, reset))
-    assert (found, "Set auto.offset.reset=earliest" in str(data["violations"])) == (code, bool(code))
+    assert (found, "needs auto.offset.reset=earliest" in str(data["violations"])) == (code, bool(code))
     assert "that retention deleted" in str(data["application"]["not_checked"])
 
 

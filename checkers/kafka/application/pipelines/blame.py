@@ -23,9 +23,10 @@ from itertools import pairwise
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.groups import fetch_position
-from fencepost.checkers.kafka.application.pipelines.resumption import FROM_THE_START, past_commit
+from fencepost.checkers.kafka.application.pipelines.resumption import past_commit
 from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.reset_policy import began_at_end
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Read, Send, Stored
 from fencepost.histories import vocabulary as ev
@@ -212,7 +213,7 @@ def never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[
     """Explain why the consumers have passed a record without reading it. Return None if they did read it."""
     if record.offset == reader.expired.get(str(record.send.sent.key)):
         why = "retention had deleted the records before it, and the consumer went on at the end of the log"
-        return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
+        return began_at_end(why), ()
     deletion = expiry.deletion_of(partition_of(reader, record), record.offset)
     if deletion is not None and not _deliveries(reader, record):
         why = f"retention deleted them before any consumer had fetched them: {expiry.reason_of(deletion)}"
@@ -222,12 +223,12 @@ def never_read(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[
             why = "it commits no offsets, and its next consumer began behind the record"
             return Party.APPLICATION.blamed(why), ()
         why = "the group had no offset for that partition yet, and its next consumer began at the end"
-        return Party.SETTING.blamed(why, FROM_THE_START), ()
+        return began_at_end(why), ()
     if _deliveries(reader, record):
         return None
     has_begun_later = all(read.from_offset > record.offset for read in partition_of(reader, record).reads)
     if has_begun_later and not _passing_commits(reader, record, before=reader.app_header.first_event):
-        return Party.SETTING.blamed("the consumer began behind it", FROM_THE_START), ()
+        return began_at_end("the consumer began behind it"), ()
     return Party.APPLICATION.blamed("its consumer went past it, but had never fetched it"), ()
 
 

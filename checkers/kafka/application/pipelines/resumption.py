@@ -5,11 +5,9 @@ begins beyond one has chosen its position itself.
 """
 
 from fencepost.checkers.kafka.application.queries import ApplicationReader
+from fencepost.checkers.kafka.application.reset_policy import began_at_end
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Stored
-
-#: Either may have made a consumer without a committed offset begin at the end.
-FROM_THE_START = "It needs auto.offset.reset=earliest, and no seek to the end"
 
 
 def past_commit(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple[int, ...]] | None:
@@ -37,7 +35,7 @@ def past_commit(reader: ApplicationReader, record: Stored) -> tuple[Blame, tuple
         return None
     if not (reader.commit_attempts or reader.app_header.committing):
         return Party.APPLICATION.blamed(f"it commits no offsets, and {what}"), events
-    return Party.SETTING.blamed(f"the group had no offset for that partition yet, and {what}", FROM_THE_START), events
+    return began_at_end(f"the group had no offset for that partition yet, and {what}"), events
 
 
 def _jump_past(reader: ApplicationReader, partition: Partition, offset: int) -> Read | None:

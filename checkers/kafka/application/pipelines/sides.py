@@ -309,11 +309,13 @@ class Sides:
         reader, others = self.reader, other_outputs(self.reader)
         reads = [read for partition in reader.of_topics(self.pipeline.sources) for read in partition.reads]
         if self.pipeline.sources and not self.outputs and not any(read.offsets for read in reads):
-            setting = "the group's share.auto.offset.reset" if reader.shared else "auto.offset.reset"
+            remedy = (
+                "set the group's share.auto.offset.reset=earliest"
+                if reader.shared
+                else "set auto.offset.reset=earliest, and do not seek to the end"
+            )
             return f"the application read no record of {self.source}" + (
-                f", because it began at the end; set {setting}=earliest"
-                if reads
-                else f"; check the topics of {flags.PIPELINE}"
+                f", because it began at the end; {remedy}" if reads else f"; check the topics of {flags.PIPELINE}"
             )
         for topic in others:
             ids = {

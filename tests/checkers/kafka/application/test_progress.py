@@ -237,8 +237,14 @@ def test_a_consumer_that_is_stuck_before_the_feed(fetched: str, has_fault: bool,
     assert [one.rule for one in result.violations] == rules
 
 
-@pytest.mark.parametrize(("has_offset", "words"), [(False, "had no offset"), (True, "The application is at fault")])
-def test_a_restart_at_the_latest_offset_blames_the_setting(has_offset: bool, words: str) -> None:
+@pytest.mark.parametrize(
+    ("has_offset", "words"),
+    [
+        (False, "A setting or the application is at fault: the group had no offset"),
+        (True, "The application is at fault"),
+    ],
+)
+def test_a_restart_at_the_end_may_be_the_setting_only_without_an_offset(has_offset: bool, words: str) -> None:
     run = consumer("a").produce("a")
     (run.commit(1) if has_offset else run).kill().produce("bc", to="in-0").join().fetch(2).produce("c").commit(3)
     assert words in run.check(**SERVICE).violations[0].message
