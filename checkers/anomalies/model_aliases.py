@@ -41,7 +41,7 @@ MODEL_ALIASES = (
         "Jepsen",
         "kafka",
         "kafka",
-        "also reports torn transactions; unknown if a value was sent twice or no final poll returned",
+        "also reports torn transactions; unknown if a value was sent twice or an unpolled record may only be unread",
     ),
     ModelAlias("Jepsen, elle-cli", "bank", "bank", "without `total_amount`, the first read sets the total"),
     ModelAlias("Jepsen, elle-cli", "long-fork", "long-fork", "needs no group size; also reports unwritten values"),

@@ -163,7 +163,7 @@ class AnomalyModel(NamedTuple):
             parameter, earlier = signature(self.analyse).parameters[name], options.get(name)
             if parameter.annotation == int | None:
                 options[name] = _whole_number(text, value)
-            elif not isinstance(parameter.default, bool):
+            elif not isinstance(parameter.default, bool) and parameter.annotation != bool | None:
                 names = (part.strip() for part in value.split(",") if part.strip())
                 options[name] = tuple(dict.fromkeys((*options.get(name, ()), *names)))
                 if not options[name] and name != "consistency_models":  # no level at all is a gap of the check

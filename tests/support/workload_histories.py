@@ -262,6 +262,7 @@ def _log(random: Random, rounds: int) -> Iterator[Step]:
     """Transactions that send to two logs, with offsets that may be unknown, and a consumer that polls everything."""
     logs: dict[str, list[list[int]]] = {"x": [], "y": []}
     position = 0
+    yield Step("r", "assign", list(logs), list(logs))
     for value in range(1, rounds + 1):
         type_, happens = _outcome(random, value)
         offset = 2 * value
@@ -279,6 +280,7 @@ def _log(random: Random, rounds: int) -> Iterator[Step]:
             records = {key: log[position:] for key, log in logs.items()}
             yield Step("r", "poll", [["poll"]], [["poll", records]], role="poll" if len(records["x"]) == 3 else "")
             position = len(logs["x"])
+    yield Step("r", "poll", [["poll"]], [["poll", {key: [] for key in logs}]])
 
 
 def _in_a_poll(change: Callable[[Random, list[list[int]]], list[list[int]]]) -> Corruption:

@@ -17,7 +17,7 @@ from fencepost.checkers.anomalies.logs.between_operations import nonmonotonic_po
 from fencepost.checkers.anomalies.logs.committed_reads import aborted_reads, precommitted_reads
 from fencepost.checkers.anomalies.logs.cycles import dependency_cycles
 from fencepost.checkers.anomalies.logs.definitions import KINDS
-from fencepost.checkers.anomalies.logs.losses import NO_FINAL_POLL, lost_writes, torn_transactions, unseen
+from fencepost.checkers.anomalies.logs.losses import lost_writes, torn_transactions, unseen
 from fencepost.checkers.anomalies.logs.offsets import duplicates, inconsistent_offsets
 from fencepost.checkers.anomalies.logs.operations import FUNCTIONS, log_operations, shown
 from fencepost.checkers.anomalies.logs.view import Contract, LogView
@@ -57,7 +57,7 @@ def analyse(
     calls: Iterable[Call],
     *,
     read_uncommitted: bool = False,
-    final_polls: bool = True,
+    final_polls: bool | None = None,
     write_dependencies: bool = False,
     budget: Budget | None = None,
 ) -> AnomalyReport:
@@ -65,12 +65,13 @@ def analyse(
 
     read_uncommitted: whether consumers ran at that isolation level, which allows G1a, G1c and precommitted-read.
     final_polls: whether the history ends with polls that should catch up with every log. If not, unseen is allowed.
+        With None, the polls of each log must show it.
     write_dependencies: whether to look for cycles through the order of sends too. All such cycles are allowed.
     budget: the limit on the work; None for no limit.
 
     Without an anomaly, the verdict is `unknown` if no record was polled, a polled record has no sender or no known
-    offset, a value was sent twice, the final polls did not return, or the budget ran out. Raises HistoryError for an
-    unknown function or micro-operation, or a value of the wrong shape.
+    offset, a value was sent twice, a record was neither polled nor due, or the budget ran out. Raises HistoryError
+    for an unknown function or micro-operation, or a value of the wrong shape.
     """
     meter = budget or Unlimited()
     evidence = Evidence()
@@ -78,13 +79,16 @@ def analyse(
     # For each group of anomalies: why the options allow it, or None if it is a violation.
     contract = Contract(
         uncommitted_reads=uncommitted,
-        unseen=None if final_polls else "the history does not end with polls of every log",
+        unseen="the history does not end with polls of every log" if final_polls is False else None,
+        has_final_polls=bool(final_polls),
         information_cycles=uncommitted or ("sends are never isolated" if write_dependencies else None),
     )
     found: list[Anomaly] = []
     try:
         # Index who sent and who polled each value, and at which offset. All detectors read this.
-        view = LogView(log_operations(metered(calls, meter), evidence, meter.spend), contract, meter.spend)
+        calls = list(metered(calls, meter))
+        last_calls = {call.process: call.index for call in calls}
+        view = LogView(log_operations(calls, evidence, meter.spend), last_calls, contract, meter.spend)
         for detect in DETECTORS.values():
             for anomaly in metered(detect(view), meter):
                 found.append(anomaly.in_one_line())
@@ -99,7 +103,7 @@ def analyse(
 
 
 def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
-    """Count for the report what was checked and what was not. A record is due if a final poll had to return it."""
+    """Count for the report what was checked and what was not."""
     unplaced = 0
     for operation in paced(view.operations, budget.spend):
         for key, records in operation.polls.items():
@@ -108,13 +112,14 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
         if operation.type == OK and operation.has_poll and not any(operation.polls.values()):
             evidence.leave_out("empty polls")
         for key, records in operation.sends.items():
-            polled = sum(record.value in view.polled.get(key, {}) for record in records)
+            unpolled = [record for record in records if record.value not in view.polled.get(key, {})]
             if view.took_effect(operation):
-                is_due = view.contract.unseen is None and view.precedes_final_poll(operation)
-                evidence.check("committed records", len(records) if is_due else polled)
-                evidence.leave_out("committed records without a final poll", 0 if is_due else len(records) - polled)
+                if unpolled and view.contract.unseen is None:
+                    unpolled = [record for record in unpolled if not view.is_due(operation, key, record)]
+                evidence.check("committed records", len(records) - len(unpolled))
+                evidence.leave_out("committed records without a final poll", len(unpolled))
             elif operation.type == INFO:
-                evidence.leave_out("indeterminate records that nobody polled", len(records) - polled)
+                evidence.leave_out("indeterminate records that nobody polled", len(unpolled))
     if unplaced:
         evidence.gap(f"polled records without an offset in their send or poll: {unplaced}; their order was not checked")
 
@@ -131,8 +136,9 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
         evidence.gap("nothing was tested: no poll returned a record")
     elif any(anomaly.is_undecided for anomaly in found):
         evidence.gap(
-            f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
-            "give --option final_polls=no"
+            "some records were never polled, and may only be unread: at the end of the test, assign every log and "
+            "record polls until one is empty; or give --option final_polls=no to check only what was polled"
+            + ("" if view.contract.has_final_polls else ", or final_polls=yes if the last polls did read everything")
         )
     if view.unsent:
         key, record, operation = view.unsent[0]
@@ -156,8 +162,8 @@ MODEL = AnomalyModel(
     options={
         "read_uncommitted": "consumers ran at read_uncommitted, which allows G1a, G1c, precommitted-read and "
         "torn-transaction",
-        "final_polls": "the history ends with polls that caught up with every log (default); `no` allows unseen and "
-        "torn-transaction",
+        "final_polls": "the last polls caught up with every log, even if their results do not show it; `no` allows "
+        "unseen and torn-transaction",
         "write_dependencies": "also look for cycles through the order of sends",
     },
     kinds=KINDS,

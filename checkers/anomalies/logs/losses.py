@@ -14,7 +14,7 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import INFO, OK
 
 #: Why a record that was never polled may still exist. This is also a gap in the evidence.
-NO_FINAL_POLL = "no process ended with a successful poll that began after the send"
+NO_FINAL_POLL = "no consumer of that log has passed the record, or ended with an empty poll after the send"
 
 
 def lost_writes(view: LogView) -> Iterator[Anomaly]:
@@ -27,11 +27,7 @@ def lost_writes(view: LogView) -> Iterator[Anomaly]:
     """
     for key, log in view.logs.items():
         polled = view.polled.get(key, {})
-        reached, furthest = -1, None
-        for value in polled:
-            positions = log.positions.get(value)
-            if positions and positions[0] > reached:
-                reached, furthest = positions[0], value
+        reached, furthest = view.furthest(key)
         for value, positions in log.positions.items():
             writer = view.writers.get(key, {}).get(value)
             if positions[-1] <= reached and value not in polled and writer is not None and view.took_effect(writer):
@@ -55,8 +51,9 @@ def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: objec
 def unseen(view: LogView) -> Iterator[Anomaly]:
     """Find unseen: an acknowledged record was not polled by the end of the history.
 
-    The history must end with polls that read every log from its beginning to its end. If no process ends with a
-    successful poll that began after the send, the verdict is unknown. Only `ok` sends and `ok` polls count.
+    The record is due only if a consumer of its own log has passed it, or has caught up: it ends with a poll that began
+    after the send, and whose recorded result has nothing for that log. Otherwise the verdict is unknown. Only `ok`
+    sends and `ok` polls count.
     """
     missing: dict[str, dict[Record, LogOperation]] = {}
     for operation in view.operations:
@@ -64,13 +61,13 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
             for key, record in _never_polled(view, operation):
                 missing.setdefault(key, {})[record] = operation
     for key, senders in missing.items():
-        records = list(senders)
-        is_due = any(map(view.precedes_final_poll, senders.values()))
+        due = [record for record, sender in senders.items() if view.is_due(sender, key, record)]
+        records, is_due = list(dict.fromkeys([*due, *senders])), bool(due)
         yield Anomaly(
             "unseen",
             f"no poll returned {len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} by the "
             f"end of the history: {shown(records)}",
-            tuple(dict.fromkeys(sender.number for sender in senders.values())),
+            tuple(dict.fromkeys(senders[record].number for record in records)),
             {
                 "key": key,
                 "count": len(records),
@@ -84,7 +81,7 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
 def torn_transactions(view: LogView) -> Iterator[Anomaly]:
     """Find torn-transaction: one record of an indeterminate transaction was polled, and another never was.
 
-    Like unseen, this needs final polls of every log. It is allowed with read_uncommitted, where a poll does not prove a
+    As for unseen, that record must be due. It is allowed with read_uncommitted, where a poll does not prove a
     commit. Missing records of an `ok` transaction are reported as unseen.
     """
     for operation in view.operations:
@@ -99,10 +96,11 @@ def _torn(
     view: LogView, operation: LogOperation, seen: tuple[str, Record], missing: list[tuple[str, Record]]
 ) -> Anomaly:
     seen_key, seen_record = seen
-    key, first_missing = missing[0]
+    due = [(key, record) for key, record in missing if view.is_due(operation, key, record)]
+    key, first_missing = (due or missing)[0]
     reader = view.polled[seen_key][seen_record.value]
     permitted = view.contract.unseen or view.contract.uncommitted_reads
-    is_undecided = not permitted and not view.precedes_final_poll(operation)
+    is_undecided = not permitted and not due
     listed = [[log, plain_value(record.value)] for log, record in missing[:KEPT_VALUES]]
     return Anomaly(
         "torn-transaction",

@@ -5,13 +5,15 @@ The format is Jepsen's. `send`, `poll` and `txn` hold a list of micro-operations
     ["send", key, value]      completed as   ["send", key, [offset, value]]     (offset null if unknown)
     ["poll"]                  completed as   ["poll", {key: [[offset, value], ...], ...}]
 
+A poll that completes as ["poll"] has no recorded result, which is not the same as an empty one.
+
 `assign` and `subscribe` hold the list of keys that the process consumes from then on. `FUNCTIONS` lists the aliases and
 the harmless operations; any other name is rejected. A negative offset means unknown: Kafka's producer returns -1 with
 acks=0. A key names one log (a partition). Keys are compared as text, because JSON objects have only text keys. Each
 value must be sent to a log only once.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import TRANSACTIONS, Functions, wrong_shape
@@ -60,6 +62,7 @@ class LogOperation(NamedTuple):
     rebalanced: the keys whose assignment changed while it ran (Jepsen's rebalance log).
     rewinds: whether an assignment seeks to the beginning, which resets every position.
     has_poll: whether it polled, with or without records.
+    answer: what its last poll returned, as the history has it; None if that is not recorded.
     """
 
     number: int
@@ -74,10 +77,17 @@ class LogOperation(NamedTuple):
     rebalanced: tuple[str, ...] = ()
     rewinds: bool = False
     has_poll: bool = False
+    answer: Mapping[Any, Any] | None = None
 
     def words(self) -> str:
         """Return the name of the operation in messages."""
         return f"operation {self.number} (process {self.process}, {self.type})"
+
+    def ends_empty(self, key: str) -> bool:
+        """Whether the operation has succeeded, and its last poll is known to have returned nothing of this log."""
+        if self.type != OK or self.answer is None:
+            return False
+        return not any(records for name, records in self.answer.items() if str(hashable(name)) == key)
 
     def content(self) -> str:
         """Describe what the operation sent and polled."""
@@ -138,7 +148,7 @@ def _assignment(call: Call) -> LogOperation:
 
 def _transaction(call: Call) -> LogOperation:
     value = _micro_operations(call)
-    sends, polls, has_poll = _read(call, value)
+    sends, polls, has_poll, answer = _read(call, value)
     if value is not call.argument and isinstance(call.argument, list | tuple):
         # A completion may list fewer sends than its invocation. The omitted sends were still attempted.
         for key, records in _read(call, call.argument)[0].items():
@@ -161,6 +171,7 @@ def _transaction(call: Call) -> LogOperation:
         rebalanced=tuple(_rebalanced(call.extra_ok.get("rebalance-log"))),
         rewinds=False,
         has_poll=has_poll or (call.f == "poll" and not sends),
+        answer=answer,
     )
 
 
@@ -173,11 +184,11 @@ def _micro_operations(call: Call) -> Any:
     return completed_value(call)
 
 
-def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, list[Record]], bool]:
-    """Return the sent records, the polled records, and whether there is a poll."""
+def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, list[Record]], bool, Any]:
+    """Return the sent records, the polled records, whether there is a poll, and the `answer` of the last one."""
     sends: dict[str, list[Record]] = {}
     polls: dict[str, list[Record]] = {}
-    has_poll = False
+    has_poll, answer = False, None
     micro_operations = [] if value is None else value
     if not isinstance(micro_operations, list | tuple):
         micro_operations = [value]  # it is refused below
@@ -193,8 +204,9 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
             elif f == "poll":
                 has_poll = True
                 (by_key,) = rest or [None]
-                if by_key not in (None, []):
-                    for key, records in by_key.items():
+                answer = {} if by_key == [] else by_key
+                if answer is not None:
+                    for key, records in answer.items():
                         polls.setdefault(str(hashable(key)), []).extend(
                             map(_polled, () if records is None else records)
                         )
@@ -208,7 +220,7 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
             ) from None
         if f is None:
             raise LineError(f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}")
-    return sends, polls, has_poll
+    return sends, polls, has_poll, answer
 
 
 def _rebalanced(log: Any) -> Iterator[str]:

@@ -10,9 +10,11 @@ Offsets may have gaps, because transaction markers take offsets that no client s
 record's *position*: its rank among the offsets that are known to hold a record.
 """
 
-from collections.abc import Container
+from collections.abc import Container, Mapping
+from operator import itemgetter
 from typing import NamedTuple
 
+from fencepost.checkers.anomalies.logs.final_polls import FinalPolls
 from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import FAIL, INFO, OK
@@ -62,11 +64,15 @@ class KnownLog:
 
 
 class Contract(NamedTuple):
-    """For each group of anomalies, the reason why it is allowed; None if it is a violation."""
+    """For each group of anomalies, the reason why it is allowed; None if it is a violation.
+
+    has_final_polls: the user has stated that the last polls caught up with every log, whatever they show.
+    """
 
     uncommitted_reads: str | None = None
     unseen: str | None = None
     information_cycles: str | None = None
+    has_final_polls: bool = False
 
 
 class LogView:
@@ -79,9 +85,12 @@ class LogView:
     polled: by key and value, the first `ok` operation that polled it.
     logs: by key, the known part of the log.
     unsent: (key, record, operation) for each polled value that no operation sent.
+    last_calls: see `FinalPolls`.
     """
 
-    def __init__(self, operations: list[LogOperation], contract: Contract, spend: Spend) -> None:
+    def __init__(
+        self, operations: list[LogOperation], last_calls: Mapping[object, int], contract: Contract, spend: Spend
+    ) -> None:
         self.operations = operations
         self.contract = contract
         self.writers: dict[str, dict[object, LogOperation]] = {}
@@ -100,9 +109,10 @@ class LogView:
             for record in records
             if record.value not in self.writers.get(key, {})
         ]
-        #: The start of the latest successful poll that is the last poll of its process; None if there is none.
-        last_polls = {operation.process: operation for operation in operations if operation.has_poll}
-        self._final_poll = max((poll.call for poll in last_polls.values() if poll.type == OK), default=None)
+        self._final_polls = FinalPolls(
+            operations, last_calls, sorted({*self.writers, *self.polled}), contract.has_final_polls
+        )
+        self._furthest: dict[str, tuple[int, object]] = {}
 
     def took_effect(self, operation: LogOperation) -> bool:
         """Whether the operation's sends must have committed."""
@@ -124,10 +134,34 @@ class LogView:
         """Whether the value was sent to this log more than once."""
         return value in self.resent.get(key, {})
 
-    def precedes_final_poll(self, operation: LogOperation) -> bool:
-        """Whether some process ended with a successful poll that began after this operation."""
-        end = operation.call if operation.ret is None else operation.ret
-        return self._final_poll is not None and end <= self._final_poll
+    def furthest(self, key: str) -> tuple[int, object]:
+        """Return the last position of a log that an `ok` poll has reached, and its value; -1 if there is none.
+
+        A value at several positions counts at its first.
+        """
+        if key not in self._furthest:
+            positions = self.logs[key].positions if key in self.logs else {}
+            reached = ((positions[value][0], value) for value in self.polled.get(key, {}) if value in positions)
+            self._furthest[key] = max(reached, key=itemgetter(0), default=(-1, None))
+        return self._furthest[key]
+
+    def is_passed(self, key: str, value: object) -> bool:
+        """Whether an `ok` poll has reached the last position of a value, or a later one."""
+        positions = self.logs[key].positions.get(value) if key in self.logs else None
+        return positions is not None and positions[-1] <= self.furthest(key)[0]
+
+    def is_due(self, operation: LogOperation, key: str, record: Record) -> bool:
+        """Whether a poll had to return a record that an operation has committed.
+
+        That is so if a consumer of its log has passed it, or has caught up after the send.
+        """
+        committed = operation.ret
+        if committed is None:
+            committed = operation.call
+            # An indeterminate transaction may have been open until the poll that shows its commit.
+            if not self.contract.has_final_polls and (seen := self.first_polled(operation)):
+                committed = max(committed, self.polled[seen[0]][seen[1].value].call)
+        return self._final_polls.follow(key, committed) or self.is_passed(key, record.value)
 
     def _index(self, operation: LogOperation) -> None:
         for key, records in operation.sends.items():

@@ -344,7 +344,9 @@ def injected(kind: str, history: LogHistory) -> LogHistory:
         "duplicate": lambda: history.send(90, u=[(1, "p")]).poll(91, {"u": [(3, "p")]}),
         "lost-write": lambda: history.send(90, u=[(0, "p")]).send(90, u=[(1, "q")]).poll(91, {"u": [(1, "q")]}),
         "unseen": lambda: history.send(90, u=[(0, "p")]).poll(91, {"u": []}),
-        "torn-transaction": lambda: history.send(90, type_="info", u=["p"], v=["q"]).poll(91, {"u": [(0, "p")]}),
+        "torn-transaction": lambda: history.send(90, type_="info", u=["p"], v=["q"]).poll(
+            91, {"u": [(0, "p")], "v": []}
+        ),
         "poll-skip": lambda: three(history).poll(91, {"u": [(0, "p")]}).poll(91, {"u": [(2, "r")]}),
         "nonmonotonic-poll": lambda: (
             three(history).poll(91, {"u": [(0, "p"), (1, "q")]}).poll(91, {"u": [(1, "q"), (2, "r")]})
@@ -512,3 +514,70 @@ class TestFinalPolls:
     def test_empty_polls_prove_nothing_unless_they_are_final(self) -> None:
         calls = injected("unseen", LogHistory()).calls()
         assert (analyse(calls).verdict, analyse(calls, final_polls=False).verdict) == ("invalid", "unknown")
+
+
+def unread() -> LogHistory:
+    """Process 0 has read all of log x, and nobody the record of log y."""
+    return LogHistory().assign(0, "x").send(1, x=[(0, "a")]).poll(0, {"x": [(0, "a")]}).send(1, y=[(0, "b")])
+
+
+def without_result(history: LogHistory, process: int) -> LogHistory:
+    history.run(process, "poll", [["poll"]], [["poll"]])
+    return history
+
+
+def crashed(history: LogHistory, process: int) -> LogHistory:
+    history.run(process, "crash", None, None, "info")
+    return history
+
+
+def subscribed(history: LogHistory) -> LogHistory:
+    return history.assign(2, "y", f="subscribe").assign(3, "y", f="subscribe")
+
+
+_ENDINGS = {
+    "empty": (lambda history: history.assign(2, "y").poll(2, {}), "invalid"),
+    "names-the-log": (lambda history: history.poll(2, {"y": []}), "invalid"),
+    "other-records": (lambda history: history.assign(2, "x", "y").poll(2, {"x": [(0, "a")]}), "invalid"),
+    "last-of-two-polls": (lambda history: history.assign(2, "y").poll(2, {"x": [(0, "a")]}, {}), "invalid"),
+    "passed": (lambda history: history.send(1, y=[(1, "c")]).poll(2, {"y": [(1, "c")]}), "invalid"),
+    "whole-group": (lambda history: subscribed(history).poll(2, {}).poll(3, {}), "invalid"),
+    "owner-in-group": (lambda history: subscribed(history).poll(2, {"y": []}), "invalid"),
+    "part-of-group": (lambda history: subscribed(history).poll(2, {}), "unknown"),
+    "another-log": (lambda history: history.poll(0, {"x": []}), "unknown"),
+    "unassigned": (lambda history: history.poll(2, {}), "unknown"),
+    "reassigned": (lambda history: history.assign(2, "y").poll(2, {}).assign(2, "x").poll(2, {}), "unknown"),
+    "maybe-assigned": (lambda history: history.assign(2, "y", type_="info").poll(2, {}), "unknown"),
+    "no-result": (lambda history: without_result(history.assign(2, "y").poll(2, {}), 2), "unknown"),
+    "crash": (lambda history: crashed(history.assign(2, "y").poll(2, {}), 2), "unknown"),
+    "failed": (lambda history: history.assign(2, "y").poll(2, {}, type_="fail"), "unknown"),
+}
+
+
+class TestDueRecords:
+    @pytest.mark.parametrize("ending", _ENDINGS)
+    def test_a_consumer_of_its_own_log_must_have_passed_it_or_caught_up(self, ending: str) -> None:
+        end, verdict = _ENDINGS[ending]
+        report = analyse(end(unread()).calls())
+        assert (report.verdict, "unseen" in report.kinds) == (verdict, verdict == "invalid")
+        assert ("final_polls=no" in report.words()) == (verdict == "unknown")
+
+    @pytest.mark.parametrize("ending", ["another-log", "no-result", "crash"])
+    def test_an_explicit_option_decides(self, ending: str) -> None:
+        calls = _ENDINGS[ending][0](unread()).calls()
+        options = (log_anomalies.MODEL.read_options([f"final_polls={word}"]) for word in ("yes", "no"))
+        assert [analyse(calls, **given).verdict for given in options] == ["invalid", "valid"]
+
+    def test_a_last_poll_with_records_of_the_log_may_have_left_some(self) -> None:
+        history = LogHistory().assign(1, "x").send(0, x=[(0, "a"), (1, "b")]).poll(1, {"x": [(0, "a")]})
+        assert analyse(history.calls()).verdict == "unknown"
+        assert analyse(history.poll(1, {}).calls()).verdict == "invalid"
+
+    def test_the_poll_must_begin_after_the_send(self) -> None:
+        history = LogHistory().assign(1, "x", "y").send(0, x=[(0, "a")]).poll(1, {"x": [(0, "a")]}).poll(1, {})
+        assert analyse(history.send(0, y=[(0, "b")]).calls()).verdict == "unknown"
+
+    def test_an_indeterminate_transaction_may_commit_after_the_poll(self) -> None:
+        history = LogHistory().send(0, type_="info", x=["a"], y=["b"]).poll(1, {"y": []}).poll(2, {"x": [(0, "a")]})
+        assert analyse(history.calls()).verdict == "unknown"
+        assert analyse(history.poll(1, {}).calls()).kinds == ["torn-transaction"]
