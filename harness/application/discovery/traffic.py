@@ -24,6 +24,8 @@ class Traffic:
         self.records = Counter[str]()
         #: By group, the topics that it was assigned or has committed.
         self.groups = defaultdict[str, set[str]](set)
+        #: The topics whose partitions a group has given out. A consumer that chooses its own may commit them too.
+        self.assigned = set[str]()
         #: The groups that have subscribed to a topic. Others only elect a leader or share tasks.
         self.subscribers = set[str]()
         #: The services that a group has given partitions.
@@ -51,10 +53,6 @@ class Traffic:
     @property
     def written(self) -> set[str]:
         return set(self.records)
-
-    @property
-    def assigned(self) -> set[str]:
-        return set[str]().union(*self.groups.values())
 
     def note_start(self) -> None:
         """Note that the services are about to start, perhaps not for the first time."""
@@ -100,6 +98,7 @@ class Traffic:
                 self.subscribers.add(event.key)
             case ev.AppAssignment():
                 self.members.add(service)
+                self.assigned.update(map(topic_of, event.partitions))
                 self.groups[event.key].update(map(topic_of, event.partitions))
             case ev.AppCommit():
                 self.groups[event.key].update(map(topic_of, event.offsets))

@@ -6,6 +6,7 @@ does. Any sign that it parses them speaks for the first.
 """
 
 from collections.abc import Collection, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.effects import effects_line
@@ -58,6 +59,7 @@ def with_rejections(
                 if (items := _left_by_probe(place, stage, expected, first.traces, probed))
             }
             for stage in probed.stages
+            if _was_fetched(stage, consumer.source, probed.stages[-1].after)
         ]
         reached = {place for fate in fates for place in fate}
         expected = expected._replace(rejecting=sorted(reached.union(expected.rejecting)))
@@ -74,10 +76,15 @@ def with_rejections(
     return expected
 
 
-def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: Traces, probed: Probed) -> list[Item]:
+def _new_in(place: str, stage: Stage) -> list[Item]:
     before, after = (traces.dump.get(place, []) for traces in (stage.before, stage.after))
-    new = Traces((), {place: after}, {place: before}).new[place]
+    return Traces((), {place: after}, {place: before}).new[place]
+
+
+def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: Traces, probed: Probed) -> list[Item]:
+    new = _new_in(place, stage)
     if not usual.at(place):
+        before, after = (traces.dump.get(place, []) for traces in (stage.before, stage.after))
         fields = next((state.fields for state in expected.states if state.place == place), ())
         return new if digest_of(place, before, fields) != digest_of(place, after, fields) else []
     if usual.strays(place)[1:]:  # beside a heading, it gets items without any input, such as heartbeats
@@ -88,8 +95,9 @@ def _left_by_probe(place: str, stage: Stage, expected: ExpectedEffects, usual: T
 def _sign_of_parsing(
     consumer: ServiceInput, first: Control, probed: Probed, fates: Sequence[dict[str, list[Item]]]
 ) -> str:
-    # Two probes differ only in their values, so only a parser can give them different places or reasons.
-    if consumer.service in probed.parsing or len({tuple(fate) for fate in fates}) > 1 or _have_different_reasons(fates):
+    # Only a parser can give two probes different places or reasons.
+    has_different_places = len({tuple(fate) for fate in fates}) > 1
+    if consumer.service in probed.parsing or has_different_places or _have_different_reasons(first.traces, fates):
         return "it parses its input"
     dump = first.traces.dump
     outputs = [*(place for place in dump if kind_of(place) is Kind.TABLE), *map(Kind.TOPIC.place, probed.topics)]
@@ -98,10 +106,33 @@ def _sign_of_parsing(
     return next((f"{place} was never written" for place in unused), "")
 
 
-def _have_different_reasons(fates: Sequence[dict[str, list[Item]]]) -> bool:
-    reasons = set()
-    for fate in fates:
-        texts = (text for items in fate.values() for text in (items[0].context, *items[0].fields.values()))
-        own = " ".join(without_tokens(text) for text in texts if not has_garbage(Item({}, text)))
-        reasons.add(frozenset(word for word in own.replace("_", " ").split() if word.isalpha()))
-    return len(reasons) > 1
+def _was_fetched(stage: Stage, source: str, final: Traces) -> bool:
+    """Whether a consumer has got a probe. One in a partition that nobody reads shows nothing."""
+    return all(map(final.partition_of, _new_in(Kind.TOPIC.place(source), stage)))
+
+
+def _have_different_reasons(usual: Traces, fates: Sequence[dict[str, list[Item]]]) -> bool:
+    """Whether a field has the same words for all ordinary input, but different ones for two probes.
+
+    An encoding of the record is no such reason: it differs between ordinary inputs, and makes no words of `{}`.
+    """
+    for one, other in pairwise(fates):
+        for place in one.keys() & other.keys():
+            ordinary = [_words_in(items[0]) for items in usual.at(place).values()]
+            first, second = _words_in(one[place][0]), _words_in(other[place][0])
+            for field in first.keys() & second.keys():
+                phrases = {words.get(field) for words in ordinary}
+                if len(phrases) == 1 and not first[field] <= second[field]:
+                    return True
+    return False
+
+
+def _words_in(item: Item) -> dict[str | None, frozenset[str]]:
+    """Return the words of each field that has any, and under None those of the headers."""
+    texts: list[tuple[str | None, str]] = [(None, item.context), *item.fields.items()]
+    words = {
+        field: frozenset(filter(str.isalpha, without_tokens(text).replace("_", " ").split()))
+        for field, text in texts
+        if not has_garbage(Item({}, text))
+    }
+    return {field: own for field, own in words.items() if own}

@@ -1,5 +1,6 @@
 """The account of each input over all its places, on written dumps."""
 
+import base64
 import gzip
 import json
 from collections.abc import Iterable
@@ -191,6 +192,33 @@ def test_input_is_rejected_if_it_goes_only_where_a_parser_puts_bad_records(
     stages = [Stage(expected.consumers[0], traces_of({}), traces_of({"table:a": rows})) for rows in probes]
     expected = with_rejections(expected, expected.consumers, first, Probed(stages, frozenset(), (), ()), Demands())
     assert bool(expected.questions) == is_rejected
+
+
+def is_suspected(usual: Places, stages: list[Stage]) -> bool:
+    expected = learnt(usual, usual)
+    first = Control(traces_of(usual), expected.consumers)
+    return bool(
+        with_rejections(expected, expected.consumers, first, Probed(stages, frozenset(), (), ()), Demands()).questions
+    )
+
+
+def test_an_encoder_does_not_parse_its_input() -> None:
+    def encoded(number: int, value: bytes) -> dict[str, str]:
+        return {"key": base64.b64encode(b"%d" % number).decode(), "value": base64.b64encode(value).decode()}
+
+    probes = [encoded(IDS[0], b"{}"), encoded(IDS[1], GARBAGE)]
+    stages = [Stage(ServiceInput("", "in"), traces_of({}), traces_of({"table:a": [row]})) for row in probes]
+    assert not is_suspected({"table:a": [encoded(number, b'{"id": %d}' % number) for number in IDS]}, stages)
+
+
+@pytest.mark.parametrize("is_fetched", [False, True])
+def test_a_bad_record_that_nobody_fetches_shows_no_parser(is_fetched: bool) -> None:
+    empty, consumer = Traces((), {}, {}), ServiceInput("", "in")
+    records = [Item({}, position=f"{batch}#0") for batch in "ab"]
+    deliveries = {batch: [Delivery("in-0", "", 1)] for batch in ("ab" if is_fetched else "a")}
+    middle = Traces((), {"topic:in": records[:1], "table:a": [Item({"": "{}"})]}, {})
+    end = Traces((), {**middle.dump, "topic:in": records}, {}, deliveries)
+    assert is_suspected({"table:a": IDS}, [Stage(consumer, empty, middle), Stage(consumer, middle, end)]) == is_fetched
 
 
 def test_the_effects_of_an_earlier_version_are_read() -> None:
