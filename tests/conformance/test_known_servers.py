@@ -20,7 +20,7 @@ from fencepost.harness.application.deployment.known_servers import SERVERS, Want
 from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.items import MOST_BYTES
 from fencepost.harness.application.effects.places import Demands
-from fencepost.harness.application.effects.reading import DATABASE, TABLE, WRITTEN_TABLE, read_dump
+from fencepost.harness.application.effects.reading import DATABASE, GENERATED, TABLE, WRITTEN_TABLE, read_dump
 
 pytestmark = pytest.mark.conformance
 
@@ -37,7 +37,8 @@ def rows_of(cluster: LiveCluster) -> list[tuple[str, Any]]:
     finished = cluster.dependencies.dump("db", 1 << 20)
     assert finished.code == 0, finished.stderr
     lines = (line.split("\t") for line in sorted(finished.stdout.splitlines()))
-    return [(table, json.loads(row)) for table, row in lines if table not in (DATABASE, TABLE, WRITTEN_TABLE)]
+    markers = (DATABASE, GENERATED, TABLE, WRITTEN_TABLE)
+    return [(table, json.loads(row)) for table, row in lines if table not in markers]
 
 
 def places_of(cluster: LiveCluster) -> dict[str, bool]:
@@ -155,3 +156,16 @@ def test_a_dump_has_an_empty_table_only_if_it_was_never_written(server: str, tmp
         INSERT INTO outbox VALUES (1); DELETE FROM outbox WHERE n = 1""")
     with started(server, script=str(script)) as cluster:
         assert places_of(cluster) == {"table:unused": False}
+
+
+@pytest.mark.parametrize(
+    ("server", "serial"),
+    [("postgresql", "serial"), ("postgresql", "int GENERATED ALWAYS AS IDENTITY"), ("mariadb", "serial")],
+)
+def test_a_dump_names_the_columns_that_the_server_can_number(tmp_path: Path, server: str, serial: str) -> None:
+    (script := tmp_path / "tables.sql").write_text(f"""CREATE TABLE t (n {serial}, name char(9) PRIMARY KEY, total int);
+        CREATE TABLE u (n bigint PRIMARY KEY, total int); CREATE TABLE v (total int);
+        INSERT INTO t (name, total) VALUES ('a', 1); INSERT INTO u VALUES (1, 1); INSERT INTO v VALUES (1)""")
+    with started(server, script=str(script)) as cluster:
+        dump = read_dump(cluster.dependencies.dump("db", MOST_BYTES).stdout, "db")
+    assert [row.generated for _, [row] in sorted(dump.items())] == [{"n"}, {"n"}, set()]

@@ -41,7 +41,7 @@ class StagedServices(ScriptedServices):
         script: Script,
         consumers: Sequence[ServiceInput],
     ) -> None:
-        super().__init__(_with_reversed_input(context, script), watch, tracer, script)
+        super().__init__(context, watch, tracer, script)
         self._stage_tracer = tracer
         self._held_back = list(consumers)
         self._last_release_us = 0
@@ -91,7 +91,7 @@ class StagedServices(ScriptedServices):
         return status.is_stalled and not self._held_back and status.time_us > self._last_release_us + status.limit_us
 
 
-def _with_reversed_input(context: RunContext, script: Script) -> RunContext:
+def with_reversed_input(context: RunContext, script: Script) -> RunContext:
     """Reverse the feeds' input. A comparison with the first run then shows which results depend on its order."""
     amount_us = sum(step.amount_us for step in script.steps)
     feeds = [reversed_feed(feed, position, amount_us) for position, feed in enumerate(context.setup.feeds, 1)]

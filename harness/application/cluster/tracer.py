@@ -159,7 +159,7 @@ class Tracer:
     def _is_needed(self) -> bool:
         if self._before is None:
             return False
-        if self._plan.effects is not None or self._releases or self._plan.expected.effects.required:
+        if self._plan.effects is not None or self._releases or self._plan.expected.effects.requires_any:
             return True
         return not all(consumer.is_declared for consumer in consumers_in(self._events(), self._plan.deployment))
 
@@ -190,7 +190,7 @@ class Tracer:
         deliveries: dict[str, list[Delivery]] = {}
         for event in events:
             if isinstance(event, AppFetch) and event.client_id != OWN_CLIENT_ID:
-                delivery = Delivery(event.key, instances[event.instance].name, event.connection)
+                delivery = Delivery(event.key, instances[event.instance].name, event.connection, event.index)
                 for batch in filter(None, (batch for batch, _, _ in event.batches)):
                     deliveries.setdefault(batch, []).append(delivery)
         return deliveries
@@ -262,6 +262,7 @@ class Tracer:
             else []
         )
         faults = [event for event in events if isinstance(event, Injected) and event.error is None]
+        odd_faults = [fault.index for fault in faults if fault.sticky or fault.log_starts or fault.f == "add-partition"]
         return Observation(
             control=control,
             batches=self._topics.batches,
@@ -278,8 +279,8 @@ class Tracer:
             stale=self._stale,
             before_stop=self._settled,
             has_bad_record=bool(spoilt),
-            has_odd_input=mutated_input is not None
-            or any(fault.sticky or fault.log_starts or fault.f == "add-partition" for fault in faults),
+            has_odd_input=mutated_input is not None or bool(odd_faults),
+            after_odd_fault=frozenset(traces.fetched_after(odd_faults[0]) if odd_faults else ()),
         )
 
     def _stages(self, final: Traces, names: Mapping[str, str]) -> list[Stage]:

@@ -180,7 +180,7 @@ def check_combination(expected: Expectations, has_requests: bool) -> None:
 
     has_requests: a feed sends HTTP requests, whose ids are the input of a pipeline.
     """
-    if expected.effects.required and not expected.finds_effects:
+    if expected.effects.requires_any and not expected.finds_effects:
         raise InputError("effects: only `fencepost exec` with a feed checks them; declare a pipeline in their place")
     if has_requests:
         _check_requests(expected)

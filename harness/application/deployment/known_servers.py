@@ -17,6 +17,7 @@ from typing import NamedTuple
 from fencepost.harness.application.effects.reading import (
     DATABASE,
     EXPIRING_KEY,
+    GENERATED,
     LASTING_KEY,
     LONG_LIVED_KEY,
     TABLE,
@@ -32,17 +33,26 @@ _POSTGRESQL_OPENING = """DO $$ DECLARE login text; BEGIN
   FOR login IN SELECT rolname FROM pg_roles WHERE rolcanlogin AND rolname <> current_user LOOP
     EXECUTE format('ALTER ROLE %1$I NOSUPERUSER; GRANT fencepost_clients TO %1$I', login);
   END LOOP; END $$"""
-#: These two print the queries that dump the tables.
+#: These two print the queries that dump the tables. A key that is one integer counts as generated, because
+#: libraries such as Hibernate take it from a sequence that the table's definition does not name.
 _POSTGRESQL_TABLES = f"""SELECT format('VALUES (%1$L), (%2$L || %3$L);
+  SELECT %7$L || attname FROM pg_attribute WHERE attrelid = %8$s AND (attidentity <> %11$L
+    OR attnum IN (SELECT adnum FROM pg_attrdef WHERE adrelid = attrelid AND pg_get_expr(adbin, adrelid) ~ %9$L)
+    OR atttypid IN (20, 21, 23) AND ARRAY[attnum] IN
+      (SELECT conkey FROM pg_constraint WHERE conrelid = attrelid AND contype = %10$L));
   SELECT %3$L || chr(9) || translate(to_json(whole.*)::text, %4$L, %5$L) FROM %6$s whole;',
   '{DATABASE}' || chr(9) || current_database(),
   CASE WHEN relkind = 'r' AND pg_relation_size(oid) = 0 THEN '{TABLE}' ELSE '{WRITTEN_TABLE}' END || chr(9),
-  replace(oid::regclass::text, '"', ''), chr(10) || chr(13), '  ', oid::regclass) FROM pg_class
+  replace(oid::regclass::text, '"', ''), chr(10) || chr(13), '  ', oid::regclass,
+  '{GENERATED}' || chr(9), oid, 'nextval', 'p', '') FROM pg_class
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace::regnamespace::text !~ '^(pg_|information_)'"""
 #: The columns of one table may have collations that do not go together.
 _MYSQL_TABLES = f"""SET group_concat_max_len = 1000000 /*!80003 , information_schema_stats_expiry = 0 */;
   SELECT CONCAT('SELECT "{DATABASE}", ', QUOTE(c.table_schema),
     '; SELECT "', IF(MAX(update_time) IS NULL, '{TABLE}', '{WRITTEN_TABLE}'), '", ', QUOTE(c.table_name),
+    IFNULL(GROUP_CONCAT(IF(extra LIKE '%auto_increment%' OR column_default LIKE 'nextval%'
+      OR column_key = 'PRI' AND data_type LIKE '%int', CONCAT('; SELECT "{GENERATED}", ', QUOTE(column_name)), NULL)
+      SEPARATOR ''), ''),
     '; SELECT ', QUOTE(c.table_name), ', JSON_OBJECT(', GROUP_CONCAT(QUOTE(column_name), ', CONVERT(',
     IF(data_type REGEXP 'binary|blob|bit|geom|point|linestring|polygon|vector',
       'CONCAT(CHAR(92 USING ascii), "x", HEX(`', 'CONCAT("", (`'),

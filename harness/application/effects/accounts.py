@@ -46,6 +46,7 @@ class RunView:
     read_topics: those that the application consumes.
     spoilt: the inputs that Fencepost has damaged, which need no effect.
     has_odd_input: Fencepost has changed, deleted or moved input on purpose, so values may rightly differ.
+    after_odd_fault: the inputs that were not yet fetched when a fault did that.
     declared: the topics of the user's pipelines for requests, as places.
     stale: by place, the last inputs of their keys that it lacked before later input came.
     """
@@ -58,6 +59,7 @@ class RunView:
     has_odd_input: bool = False
     declared: frozenset[str] = frozenset()
     stale: Mapping[str, Set[int]] = field(default_factory=dict)
+    after_odd_fault: frozenset[int] = frozenset()
 
     def is_required(self, place: str) -> bool:
         return self.demands.of(place) is Demand.REQUIRED

@@ -5,7 +5,7 @@ reach the history, so they are compared here.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 
 from fencepost.checkers.kafka.application.effects import (
@@ -20,6 +20,7 @@ from fencepost.harness.application.effects.accounts import ConsumerAccounts, Run
 from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, column_of, values_in
 from fencepost.harness.application.effects.items import Item
 from fencepost.harness.application.effects.numbers import allowed_items, is_counted
+from fencepost.harness.application.effects.orders import in_same_order, order_of
 from fencepost.harness.application.effects.places import Demand, Kind, PerInput, is_for_failures, kind_of, name_of
 from fencepost.harness.application.effects.traces import Traces
 from fencepost.harness.application.effects.values import usual_values
@@ -77,10 +78,8 @@ class Comparison(RunView):
         return [effect for effect in self.expected.effects if self.counts(effect) or effect.place in self.declared]
 
     def counts(self, expected: Effect | State) -> bool:
-        """Return whether a place matters for the verdict. Beside a declared pipeline, it must be marked as required."""
-        if expected.consumer.is_declared or self.demands.of(expected.consumer.setting) is Demand.OPTIONAL:
-            return self.is_required(expected.place)
-        return self.demands.counts(expected.place)
+        """Return whether a place matters for the verdict."""
+        return expected.consumer.is_checked_in(expected.place, self.demands)
 
     def differences(self) -> Iterator[Difference]:
         """Yield what differs from the runs without faults, apart from lost and repeated input."""
@@ -103,7 +102,7 @@ class Comparison(RunView):
                 if all(state.place != place for state in self.expected.states):
                     yield f"the values in {place}, which later input overwrites"
                 continue
-            if fields := [field for field in effect.varying if self._is_compared(f"{place}#{field}")]:
+            if fields := [field for field in effect.varying if self.demands.compares(f"{place}#{field}")]:
                 yield f"the values of {', '.join(fields):.200} in {place}, which differ between runs without faults"
             has_range = effect.least != effect.most and is_counted(place, self.demands)
             if has_range and not effect.counts:
@@ -112,26 +111,62 @@ class Comparison(RunView):
                 has_range or any(EACH not in usual for usual in effect.values.values())
             ):
                 yield f"the exact effects in {place} of inputs that follow a missing or unusual one"
+            elif effect.ordered and (fields := sorted(self.skipped_fields(effect).intersection(effect.ordered))):
+                yield f"the values of {', '.join(fields):.200} in {place}, from where the input had another order"
+
+    def skipped_fields(self, effect: Effect) -> set[str]:
+        """Return the fields of an effect's `values` that could not be compared for some input.
+
+        No run without faults has unusual input. So beside that, a field needs only some inputs that it has not
+        affected.
+        """
+        reached = self._with_usual_output(effect).keys()
+        skipped = set()
+        for field, inputs in self._comparable(effect).items():
+            if reached.isdisjoint(inputs) or not (self.has_odd_input or reached <= inputs):
+                skipped.add(field)
+        return skipped
+
+    def can_compare(self, state: State) -> bool:
+        """Return whether a run shows if a final state is right."""
+        return state.holds_in(self.traces) or self._has_input_of(state)
 
     @cached_property
     def _displaced(self) -> dict[ServiceInput, set[int]]:
-        """By consumer, the inputs that may rightly have other effects, because the input before them was different.
+        """By consumer, the inputs that may rightly have other effects, because the input before them was different."""
+        everything = {fed.number for fed in self.traces.inputs}
+        return {
+            consumer: everything if self.has_odd_input else self._after_gaps(consumer)
+            for consumer in self.expected.consumers
+        }
 
-        The second run without faults keeps only the order within each key. So what is compared, such as a running
-        number, can depend only on earlier inputs with the same key.
+    def _after_gaps(self, consumer: ServiceInput, more_gaps: Collection[int] = ()) -> set[int]:
+        """Return the inputs that follow one with the same key which the consumer has not processed.
+
+        The second run without faults keeps only the order within each key. So an effect that is not `ordered`, such as
+        a number for each customer, can depend only on earlier inputs with the same key.
         """
-        displaced: dict[ServiceInput, set[int]] = {}
-        for consumer in self.expected.consumers:
-            given = self.traces.given(consumer.source)
-            absent = self._set_aside | set(self.expected.inputs.get(consumer.source, ())).difference(given)
-            keys_with_gaps = set()
-            displaced[consumer] = set()
-            for fed in self.traces.inputs:
-                if self.has_odd_input or fed.item.key in keys_with_gaps:
-                    displaced[consumer].add(fed.number)
-                elif fed.number in absent and fed.item.key:
-                    keys_with_gaps.add(fed.item.key)
-        return displaced
+        given = self.traces.given(consumer.source)
+        absent = self._set_aside.union(more_gaps, set(self.expected.inputs.get(consumer.source, ())).difference(given))
+        keys_with_gaps, after = set(), set()
+        for fed in self.traces.inputs:
+            if fed.item.key in keys_with_gaps:
+                after.add(fed.number)
+            elif fed.number in absent and fed.item.key:
+                keys_with_gaps.add(fed.item.key)
+        return after
+
+    def _after_odd_input(self, consumer: ServiceInput, missing: set[int]) -> set[int]:
+        """Return the inputs that Fencepost has changed, repeated or moved, and those that may depend on them."""
+        repeated = {number for number, records in self.traces.given(consumer.source).items() if records[1:]}
+        odd = missing.union(self.spoilt, self.after_odd_fault, repeated)
+        return odd | self._after_gaps(consumer, odd)
+
+    @cached_property
+    def _out_of_turn(self) -> set[int]:
+        """The inputs that a service has set aside, or has sent to a topic of its own to try them again later."""
+        detours = set(filter(self.is_read, self.traces.places)).difference(self.expected.usual_places)
+        return self._set_aside.union(self.spoilt, *map(self.traces.at, detours))
 
     @cached_property
     def _set_aside(self) -> set[int]:
@@ -186,6 +221,12 @@ class Comparison(RunView):
             usual
         )
 
+    def _has_input_of(self, state: State) -> bool:
+        has_order = not state.order or (
+            not self._out_of_turn and order_of(self.traces, state.consumer.source) == state.order
+        )
+        return has_order and self._has_same_input(state.consumer)
+
     def _if_missing(self, effect: Effect, is_doubtful: bool) -> Severity:
         if not self.counts(effect):
             is_open = not (
@@ -212,9 +253,9 @@ class Comparison(RunView):
             return Severity.VIOLATION
         # Beside a place that is right, a row for each attempt may be an audit trail.
         others = [other for other in self.expected.effects if other.consumer == effect.consumer and other is not effect]
-        has_right_state = any(
-            state.consumer == effect.consumer and state.holds_in(self.traces) for state in self.expected.states
-        )
+        states = [state for state in self.expected.states if state.consumer == effect.consumer]
+        wrong = {state.place for state in states if not state.holds_in(self.traces)}
+        has_right_state = any(state.place not in wrong for state in states)
         return Severity.QUESTION if has_right_state or any(map(self._is_right, others)) else Severity.VIOLATION
 
     def _is_right(self, effect: Effect) -> bool:
@@ -281,13 +322,7 @@ class Comparison(RunView):
     # --- values -------------------------------------------------------------------------------------------------------
 
     def _other_items(self, effect: Effect) -> Iterator[Difference]:
-        allowed, exempt = self._allowed(effect), self.spoilt | self._set_aside
-        due, found = effect.due(self.traces), effect.reached(self.traces)
-        reached = {number: items for number, items in found.items() if number in due and number not in exempt}
-        # A longer run without faults may show inputs that pass a filter, although the learnt condition excludes them.
-        for number in allowed.keys() - due - exempt - self._displaced[effect.consumer]:
-            if effect.counts.get(str(number), [0])[0]:
-                reached[number] = found.get(number, [])
+        allowed, reached = self._allowed(effect), self._with_usual_output(effect)
         if short := [len(items) for number, items in reached.items() if len(items) < allowed[number].least]:
             stated = self.demands.per_input(effect.place)
             usual_words = "stated" if stated and max(short) < stated.least else "without faults"
@@ -295,30 +330,65 @@ class Comparison(RunView):
             yield self._difference(effect.place, what, Demand.OPTIONAL)
             return
         for field, inputs in sorted(Counter(self._changed_fields(effect, reached)).items()):
-            if self._is_compared(name := f"{effect.place}#{field}"):
+            if self.demands.compares(name := f"{effect.place}#{field}"):
                 what = f"{name} has another value than without faults for {count(inputs, 'input')}"
-                yield self._difference(name, what, Demand.IGNORED)
+                if self.has_odd_input and self.is_required(name) and EACH not in effect.values.get(field, [EACH]):
+                    # Unusual input may rightly change even that, as a transaction's marker moves the offsets.
+                    yield Difference(Severity.QUESTION, f"after unusual input, {what}", "check it with verify")
+                else:
+                    yield self._difference(name, what, Demand.IGNORED)
+
+    def _with_usual_output(self, effect: Effect) -> dict[int, list[Item]]:
+        """Return the items of each input that should have left the same as without faults."""
+        exempt, given = self.spoilt | self._set_aside, self.traces.given(effect.consumer.source)
+        due, found = effect.due(self.traces), effect.reached(self.traces)
+        reached = {number: items for number, items in found.items() if number in due and number not in exempt}
+        # A longer run without faults may show inputs that pass a filter, although the learnt condition excludes them.
+        for number in given.keys() - due - exempt - self._displaced[effect.consumer]:
+            if effect.counts.get(str(number), [0])[0]:
+                reached[number] = found.get(number, [])
+        return reached
+
+    def _comparable(self, effect: Effect) -> dict[str, set[int]]:
+        """Return, for each field of an effect's `values`, the inputs that must have their usual values in it."""
+        consumer, missing = effect.consumer, self.missing(effect)
+        everything = {
+            number
+            for number, items in self._with_usual_output(effect).items()
+            if all(item.fields for item in items) or not self._is_batched(effect)
+        }
+        displaced = self._displaced[consumer]
+        # To know that a required field is right, even a run with unusual input must compare it.
+        affected = self._after_odd_input(consumer, missing) if self.has_odd_input else displaced
+        order = order_of(self.traces, consumer.source) if effect.ordered else {}
+        in_order = in_same_order(effect.order, order, self._out_of_turn | missing)
+        comparable = {}
+        for field, by_input in effect.values.items():
+            inputs = everything
+            if EACH not in by_input:
+                exempt = affected if self.is_required(f"{effect.place}#{field}") else displaced
+                inputs = {number for number in everything - exempt if str(number) in by_input}
+            comparable[field] = inputs & in_order if field in effect.ordered else inputs
+        return comparable
 
     def _changed_fields(self, effect: Effect, reached: Mapping[int, Sequence[Item]]) -> Iterator[str]:
         """Yield a field once for each input that has other values in it than without faults."""
         columns = set(map(column_of, (*effect.values, *effect.varying)))
+        comparable = self._comparable(effect)
         for number, items in reached.items():
             if not all(item.fields for item in items) and self._is_batched(effect):
                 continue
             values, is_displaced = values_in(items), number in self._displaced[effect.consumer]
             # A duplicate has its own finding, and may add values.
             is_exact = not is_displaced and len(items) == effect.counts.get(str(number), [0])[0]
-            for field, by_input in effect.values.items():
+            for field, inputs in comparable.items():
                 usual, own = usual_values(effect, field, number), values.get(field, set())
-                if usual is None or (is_displaced and EACH not in by_input):
+                if usual is None or number not in inputs:
                     continue
                 if not own >= usual or (is_exact and (usual or not self._is_batched(effect)) and own != usual):
                     yield field
             if is_exact and effect.values:
                 yield from (field for field in values.keys() - effect.values.keys() if column_of(field) not in columns)
-
-    def _is_compared(self, field_name: str) -> bool:
-        return self.demands.of(field_name) not in (Demand.IGNORED, Demand.OPTIONAL)
 
     def _further_inputs(self, effect: Effect) -> Iterator[Difference]:
         """Yield a difference if a place has inputs that it does not get without faults.
@@ -358,9 +428,13 @@ class Comparison(RunView):
         what = f"{state.place} ends in another state than without faults"
         if not self.counts(state):
             return Difference(Severity.NOTE, what)
-        if self._has_same_input(state.consumer):
+        if self._has_input_of(state):
             return self._difference(state.place, what, Demand.OPTIONAL)
         what = f"{state.place} cannot be compared, because the runs without faults processed other input"
+        if state.order and self._has_same_input(state.consumer):
+            what = f"{state.place} cannot be compared in full, because the input had another order than without faults"
+            if any(other.place == state.place and not other.order for other in self.expected.states):
+                return Difference(Severity.NOTE, what)
         if any(
             effect.consumer == state.consumer and self.demands.is_work(effect.place) for effect in self.expected.effects
         ):

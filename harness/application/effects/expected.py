@@ -6,7 +6,7 @@ from hashlib import blake2b
 from typing import Any, NamedTuple
 
 from fencepost.harness.application.effects.items import DATE, Item, without_tokens
-from fencepost.harness.application.effects.places import Kind, kind_of, pattern_of
+from fencepost.harness.application.effects.places import Demand, Demands, Kind, kind_of, pattern_of
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
 
 #: Stands for all inputs in `Effect.values`.
@@ -27,6 +27,12 @@ class ServiceInput(NamedTuple):
     def setting(self) -> str:
         """The consumer's name in the table `effects`."""
         return Kind.CONSUMER.place("/".join(filter(None, (self.service, self.source or "requests"))))
+
+    def is_checked_in(self, place: str, demands: Demands) -> bool:
+        """Return whether a place matters for the verdict. Beside a declared pipeline, it must be marked as required."""
+        if self.is_declared or demands.of(self.setting) is Demand.OPTIONAL:
+            return demands.of(place) is Demand.REQUIRED
+        return demands.counts(place)
 
     def __str__(self) -> str:
         who = "the handler of the requests" if self.source == REQUESTS else f"the consumer of {self.source}"
@@ -50,8 +56,11 @@ class Effect(NamedTuple):
     keeps_last: only the last input of each key must be there.
     is_long_lived: the place's keys expire, but not within a day.
     copies: a question, if the runs without faults had more than `most` items, which may be duplicates.
-    varying: the fields that differ between runs without faults, such as a process id.
+    varying: the fields that differ between runs without faults, such as a process id. If the place
+        `keeps_last`, all its fields.
     counts: input -> [its items, its records in the source] without faults. It is empty if those runs disagree.
+    ordered: the fields of `values` that depend on the order of the input, such as a running balance.
+    order: by partition, the inputs in the order that gives those values.
     """
 
     consumer: ServiceInput
@@ -71,6 +80,8 @@ class Effect(NamedTuple):
     copies: str = ""
     varying: Sequence[str] = ()
     counts: Mapping[str, Sequence[int]] = {}
+    ordered: Sequence[str] = ()
+    order: Mapping[str, Sequence[int]] = {}
 
     @property
     def places(self) -> list[str]:
@@ -115,6 +126,7 @@ class State(NamedTuple):
 
     fields: the fields that ended with the same values in both runs without faults.
     least: if the place is a topic, the fewest records that it must have.
+    order: that of the input, if the values depend on it. A place may have a further state with the fields that do not.
     """
 
     consumer: ServiceInput
@@ -122,6 +134,7 @@ class State(NamedTuple):
     fields: Sequence[str]
     digest: str
     least: int = 0
+    order: Mapping[str, Sequence[int]] = {}
 
     def holds_in(self, traces: Traces) -> bool:
         items = traces.dump.get(self.place, ())
@@ -175,7 +188,7 @@ class ExpectedEffects(NamedTuple):
 
     def places_of(self, consumer: ServiceInput) -> list[str]:
         traced = [place for effect in self.effects_of(consumer) for place in effect.places]
-        return traced + [state.place for state in self.states if state.consumer == consumer]
+        return traced + list(dict.fromkeys(state.place for state in self.states if state.consumer == consumer))
 
 
 def effects_from_json(data: Sequence[Any]) -> ExpectedEffects:

@@ -104,7 +104,11 @@ def _tables_of(path: Path) -> Dump:
             roots = dict(map(tuple, database.execute(listing)))
             for name in roots:
                 quoted = name.replace('"', '""')
-                tables[name] = [Item(fields_of(dict(row))) for row in database.execute(f'SELECT * FROM "{quoted}"')]
+                key = database.execute("SELECT name, type FROM pragma_table_info(?) WHERE pk", [name]).fetchall()
+                # Only such a key is the number of the row.
+                generated = frozenset(column for column, kind in key if kind.upper() == "INTEGER" and not key[1:])
+                rows = database.execute(f'SELECT * FROM "{quoted}"')
+                tables[name] = [Item(fields_of(dict(row)), generated=generated) for row in rows]
             [[page_bytes]] = database.execute("PRAGMA page_size")
         # Closing has moved the write-ahead log into the file.
         data = Path(folder, "copy").read_bytes()

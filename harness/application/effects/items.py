@@ -39,6 +39,7 @@ class Item:
     writer: the service that has written it, if that is known.
     position: `BATCH#INDEX` of a record.
     is_long_lived: it is a key that expires, but not within a day.
+    generated: the columns of a row that its database can number; None if the table's definition is not known.
     """
 
     fields: Mapping[str, str]
@@ -46,6 +47,7 @@ class Item:
     writer: str | None = None
     position: str | None = None
     is_long_lived: bool = False
+    generated: frozenset[str] | None = None
 
     @cached_property
     def tokens_by_field(self) -> dict[str, set[str]]:

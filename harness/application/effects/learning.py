@@ -4,11 +4,15 @@ Two equal runs would agree by accident, as on row numbers or on who gets a limit
 input in reverse and at once. Its consumers are also released one by one, and what changes during a consumer's *stage*
 is its effect. Otherwise the row that an API stores would hide that the consumer behind it stores nothing.
 
+A value on which the two differ is either noise, such as a process id, or state that depends on the order, such as a
+running balance. Where Kafka fixes that order, a *repetition* of the first control tells them apart.
+
 What the user has stated is checked against these runs, and never replaces them.
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.effects import both_answers, effects_line, number_line
@@ -22,7 +26,9 @@ from fencepost.harness.application.effects.expected import (
     digest_of,
     values_in,
 )
+from fencepost.harness.application.effects.generated import generated_fields
 from fencepost.harness.application.effects.numbers import counts_rows, with_number
+from fencepost.harness.application.effects.orders import is_fixed, may_be_fixed, order_of
 from fencepost.harness.application.effects.places import (
     INTERNAL_TOPIC,
     Demand,
@@ -42,7 +48,7 @@ from fencepost.harness.application.effects.routing import (
     keeps_last_of_each_key,
 )
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
-from fencepost.harness.application.effects.values import with_values
+from fencepost.harness.application.effects.values import with_ordered_values, with_values
 from fencepost.histories.text.plurals import count
 
 _SHORT_NUMBER = re.compile(r"-?\d{1,7}(?:\.\d+)?")
@@ -88,13 +94,18 @@ class Control(NamedTuple):
     late_us: int = 0
 
 
-def learn(first: Control, second: Control, demands: Demands) -> ExpectedEffects:
-    """Return what each further run must show."""
-    return _Learner(first, second, demands).expected()
+#: Returns a run with the input of the first control in the same order, but at once; None if it did not finish.
+Repetition = Callable[[], Traces | None]
+
+
+def learn(first: Control, second: Control, demands: Demands, repetition: Repetition = lambda: None) -> ExpectedEffects:
+    """Return what each further run must show. `repetition` is called at most once, and only if it can add to that."""
+    return _Learner(first, second, demands, repetition).expected()
 
 
 class _Learner:
-    def __init__(self, first: Control, second: Control, demands: Demands) -> None:
+    def __init__(self, first: Control, second: Control, demands: Demands, repetition: Repetition) -> None:
+        self._repetition = cache(repetition)
         self._first = first
         self._second = second
         self._both = (first.traces, second.traces)
@@ -200,16 +211,20 @@ class _Learner:
         """Learn a place that keeps only the last input of each key.
 
         A row may also have a number that is not from the last input, and so may be a sum over the earlier ones. The
-        final content of the place is then compared too, as a `State`.
+        final content of the place is then compared too, as a `State`. So it is if the user requires a field.
         """
         traces, place = self._first.traces, effect.place
         detailed = self._with_details(effect)
-        self._effects.append(detailed._replace(keeps_last=True, values={}, counts={}))
+        fields = sorted({*detailed.values, *detailed.varying})
+        self._effects.append(
+            detailed._replace(keeps_last=True, values={}, varying=fields, counts={}, ordered=(), order={})
+        )
         self._notes.append(
             f"{place} keeps the last input of each key, so the loss of an earlier one does not show there"
         )
         given = traces.given(effect.consumer.source)
-        if any(
+        is_required = any(self._demands.of(f"{place}#{field}") is Demand.REQUIRED for field in fields)
+        if is_required or any(
             field in detailed.values and _SHORT_NUMBER.fullmatch(text) and text not in given[number][-1].fields.values()
             for number, items in effect.reached(traces).items()
             if number in given
@@ -312,6 +327,9 @@ class _Learner:
     def _with_details(self, effect: Effect) -> Effect:
         effect = with_number(effect, self._both, self._demands)
         effect = with_values(effect, *self._both)
+        fields = self._may_follow_order(effect.consumer, effect.places, effect.varying)
+        if fields and (repeated := self._repeated(effect.consumer)):
+            effect = with_ordered_values(effect, fields, self._first.traces, repeated)
         has_copies = any(
             traces.given(effect.consumer.source).get(number, ())[1:]
             for traces in self._both
@@ -322,33 +340,47 @@ class _Learner:
             has_order=not (effect.earlier or has_copies),
         )
 
+    # --- values that depend on the order ------------------------------------------------------------------------------
+
+    def _may_follow_order(self, consumer: ServiceInput, places: Sequence[str], varying: Iterable[str]) -> list[str]:
+        """Return the varying fields that would be compared, if they were the same for the same order."""
+        fields = [field for field in varying if self._demands.compares(f"{places[0]}#{field}")]
+        if not (fields and consumer.is_checked_in(places[0], self._demands)):
+            return []
+        generated = {column_of(field) for place in places for field in generated_fields(place, self._first.traces)}
+        return [field for field in fields if column_of(field) not in generated]
+
+    def _repeated(self, consumer: ServiceInput) -> Traces | None:
+        """Return the repetition of the first control, if the order of a consumer's input is fixed."""
+        first, source = self._first.traces, consumer.source
+        repeated = self._repetition() if may_be_fixed(first, source) else None
+        return repeated if repeated and is_fixed(first, repeated, source) else None
+
     # --- places without tokens ----------------------------------------------------------------------------------------
 
     def _learn_state(self, stage: Stage, place: str) -> None:
-        first, second = (traces.dump.get(place, []) for traces in self._both)
-        before = stage.before.dump.get(place, [])
-        after = stage.after.dump.get(place, [])
         if not _has_changed(stage, place):
             return
-        columns = {column_of(field) for item in (*first, *before) for field in item.fields}
-        fields: list[str] = []
+        consumer, first = stage.consumer, self._first.traces
+        items = first.dump.get(place, [])
+        columns = {column_of(field) for item in (*items, *stage.before.dump.get(place, [])) for field in item.fields}
         # A row number agrees by itself, and would then keep out every other field.
-        for field in sorted(columns, key=lambda field: (counts_rows(first, field), field)):
-            is_wanted = self._demands.of(f"{place}#{field}") in (None, Demand.REQUIRED)
-            if is_wanted and digest_of(place, first, [*fields, field]) == digest_of(place, second, [*fields, field]):
-                fields.append(field)
-        digest = digest_of(place, first, fields)
-        if (
-            digest != digest_of(place, second, fields)
-            or digest_of(place, before, fields) == digest_of(place, after, fields)
-            or not (fields or len(first) > 1)
-        ):
-            self._unsteady[stage.consumer, place] = "has no token of an input, and ends differently in each run"
-            return
-        self._states.append(
-            State(stage.consumer, place, fields, digest, len(first) if len(first) == len(second) else 0)
+        wanted = sorted(
+            (field for field in columns if self._demands.compares(f"{place}#{field}")),
+            key=lambda field: (counts_rows(items, field), field),
         )
-        if left := sorted(columns.difference(fields)):
+        states = list(filter(None, [_agreed_state(stage, place, wanted, first, self._second.traces)]))
+        steady = {field for state in states for field in state.fields}
+        fields = self._may_follow_order(consumer, [place], (field for field in wanted if field not in steady))
+        if fields and (repeated := self._repeated(consumer)):
+            ordered = _agreed_state(stage, place, [*sorted(steady), *fields], first, repeated)
+            if ordered and not steady.issuperset(ordered.fields):
+                states.append(ordered._replace(order=order_of(first, consumer.source)))
+        if not states:
+            self._unsteady[consumer, place] = "has no token of an input, and ends differently in each run"
+            return
+        self._states += states
+        if left := sorted(columns.difference(*(state.fields for state in states))):
             self._left_out.append(f"the values of {', '.join(left):.200} in {place}")
 
     # --- questions ----------------------------------------------------------------------------------------------------
@@ -439,6 +471,25 @@ class _Learner:
                     f"only the first of two runs without faults changed {place}; let each run start empty, or add "
                     f"{effects_line(place, Demand.OPTIONAL)}"
                 )
+
+
+def _agreed_state(stage: Stage, place: str, wanted: Sequence[str], first: Traces, other: Traces) -> State | None:
+    """Return the final state of the wanted fields on which two runs agree; None if it shows nothing of their work."""
+    items, other_items, before, after = (
+        traces.dump.get(place, []) for traces in (first, other, stage.before, stage.after)
+    )
+    fields: list[str] = []
+    for field in wanted:
+        if digest_of(place, items, [*fields, field]) == digest_of(place, other_items, [*fields, field]):
+            fields.append(field)
+    digest = digest_of(place, items, fields)
+    if (
+        digest != digest_of(place, other_items, fields)
+        or digest_of(place, before, fields) == digest_of(place, after, fields)
+        or not (fields or len(items) > 1)
+    ):
+        return None
+    return State(stage.consumer, place, fields, digest, len(items) if len(items) == len(other_items) else 0)
 
 
 def _has_changed(stage: Stage, place: str) -> bool:

@@ -9,6 +9,7 @@ from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.effects.items import Item, has_garbage
 from fencepost.harness.application.effects.learning import Control
 from fencepost.harness.application.effects.places import Demand, Demands, Kind, is_for_unfinished_work, kind_of
+from fencepost.harness.application.effects.required_fields import uncompared_fields
 from fencepost.harness.application.effects.traces import REQUESTS, Traces
 from fencepost.harness.wire.contents import ContentSpec
 
@@ -36,6 +37,7 @@ class Observation:
     stale: Mapping[str, Set[int]]
     before_stop: Traces | None
     has_bad_record: bool
+    after_odd_fault: frozenset[int]
 
     def compared(self, expected: ExpectedEffects) -> Comparison:
         return Comparison(
@@ -47,6 +49,7 @@ class Observation:
             has_odd_input=self.has_odd_input,
             declared=self.declared,
             stale=self.stale,
+            after_odd_fault=self.after_odd_fault,
         )
 
     def keepers(self, expected: ExpectedEffects) -> list[str]:
@@ -88,7 +91,8 @@ class Observation:
             differences=[
                 *(Difference(Severity.QUESTION, question) for question in expected.questions),
                 *dict.fromkeys(comparison.differences()),
-                *(Difference(Severity.NOTE, note) for note in notes),
+                *uncompared_fields(comparison),
+                *(Difference(Severity.NOTE, note) for note in dict.fromkeys(notes)),
             ],
             owners={
                 batch: [[ids[number] for number in sorted(traces.owners(item))] for _, item in records]
@@ -97,7 +101,7 @@ class Observation:
             keys={batch: spec.hashes(key for key, _ in records) for batch, records in self.batches.items()},
             accepted_us={ids[number]: time_us for number, time_us in self.accepted_us.items()},
             unsure=[ids[fed.number] for fed in traces.inputs if fed.source == REQUESTS and fed.response is None],
-            states=[(state.consumer.source, state.place) for state in states],
+            states=list(dict.fromkeys((state.consumer.source, state.place) for state in states)),
             sources=[consumer.source for consumer in expected.consumers if consumer not in expected.unchecked],
             unchecked=list(map(str, expected.unchecked)),
             left_out=list(dict.fromkeys(comparison.left_out())),

@@ -140,6 +140,18 @@ class Demands(NamedTuple):
     def required(self) -> list[str]:
         return [name for name, demand in self.given if demand is Demand.REQUIRED and "#" not in name]
 
+    @property
+    def required_fields(self) -> list[str]:
+        return [name for name, demand in self.given if demand is Demand.REQUIRED and "#" in name]
+
+    @property
+    def requires_any(self) -> bool:
+        return bool(self.required or self.required_fields)
+
+    def compares(self, field_name: str) -> bool:
+        """Return whether another value in a `PLACE#FIELD` matters."""
+        return self.of(field_name) in (None, Demand.REQUIRED)
+
 
 def _stated_for(place: str, table: tuple[tuple[str, _Stated], ...]) -> _Stated | None:
     matching = (value for name, value in table if ("#" in name) == ("#" in place) and matches(place, name))

@@ -20,6 +20,8 @@ DATABASE = "(database)"
 TABLE = "(table)"
 #: In place of `TABLE` for one that has had rows. Without any it is left out, so an empty table was never written.
 WRITTEN_TABLE = "(written table)"
+#: With a tab and a name, it follows one of those two for each column that the database can number.
+GENERATED = "(generated)"
 _DATABASE = re.compile(rf"(?:{re.escape(DATABASE)}\t|\\connect |USE `)(.{{1,200}}?)(?:`;)?")
 _ROW = re.compile(r"([^\t]{1,200})\t(\{.*)")
 _INSERT = re.compile(r"INSERT INTO ([^\s(]{1,200})(.*)")
@@ -75,7 +77,9 @@ def read_dump(text: str, dependency: str) -> Dump:
         return items_of(Kind.TABLE.place(re.sub(r'["`]|^public\.', "", table)))
 
     copied: list[Item] | None = None
-    declared = set()
+    #: By table, its generated columns.
+    declared: dict[str, frozenset[str]] = {}
+    table = ""
     is_sql = False
     others = []
     for line in text.split("\n"):
@@ -87,10 +91,12 @@ def read_dump(text: str, dependency: str) -> Dump:
         elif match := _DATABASE.fullmatch(line):
             database = match[1]
         elif line.startswith(f"{TABLE}\t"):
-            declared.add(table := line.partition("\t")[2])
+            declared[table := line.partition("\t")[2]] = frozenset()
             rows_of(table)
         elif line.startswith(f"{WRITTEN_TABLE}\t"):
-            declared.add(line.partition("\t")[2])
+            declared[table := line.partition("\t")[2]] = frozenset()
+        elif line.startswith(f"{GENERATED}\t") and table:
+            declared[table] |= {line.partition("\t")[2]}
         elif match := _COPY.fullmatch(line):
             copied = rows_of(match[1])
             is_sql = True
@@ -102,7 +108,7 @@ def read_dump(text: str, dependency: str) -> Dump:
             kind = Kind.REDIS if match[1] == LASTING_KEY else Kind.CACHE
             items_of(kind.place(pattern_of(item.fields.get("key", "*")))).append(item)
         elif match and (match[1] in declared or without_tokens(match[1]) == match[1]):  # else it is the row's key
-            rows_of(match[1]).append(Item(fields_of(match[2])))
+            rows_of(match[1]).append(Item(fields_of(match[2]), generated=declared.get(match[1])))
         else:
             others.append(line)
     if is_sql:  # the rest is the schema and its sequences, unless a row has a line of its own

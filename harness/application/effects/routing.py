@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 from fencepost.harness.application.effects.expected import Effect
 from fencepost.harness.application.effects.places import Kind, kind_of
-from fencepost.harness.application.effects.traces import Delivery, Traces
+from fencepost.harness.application.effects.traces import Traces
 
 #: So many keys must share their partition and their fate with another, or the key itself may decide.
 _FEWEST_NEIGHBOURS = 4
@@ -15,7 +15,7 @@ def is_decided_by_reader(effect: Effect, controls: Sequence[Traces]) -> bool:
     neighbours = 0
     for traces in controls:
         reached = effect.reached(traces)
-        fates: dict[Delivery, set[bool]] = {}
+        fates: dict[tuple[str, str, int], set[bool]] = {}
         keys = set()
         for number, (record, *_) in traces.given(effect.consumer.source).items():
             if not (deliveries := traces.deliveries.get(record.batch)):
@@ -23,7 +23,8 @@ def is_decided_by_reader(effect: Effect, controls: Sequence[Traces]) -> bool:
             own = [delivery for delivery in deliveries if delivery.service == effect.consumer.service]
             if not own and number not in reached:
                 return True
-            fates.setdefault((own or deliveries)[-1], set()).add(number in reached)
+            last = (own or deliveries)[-1]
+            fates.setdefault((last.partition, last.service, last.connection), set()).add(number in reached)
             keys.add(record.key or number)
         if any(len(own_fates) > 1 for own_fates in fates.values()):
             return False

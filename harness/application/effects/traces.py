@@ -29,11 +29,12 @@ class Input(NamedTuple):
 
 
 class Delivery(NamedTuple):
-    """The partition of a batch, and the consumer that fetched it."""
+    """The partition of a batch, the consumer that fetched it, and the index of that event."""
 
     partition: str
     service: str
     connection: int
+    event: int = 0
 
 
 class Traces:
@@ -85,6 +86,15 @@ class Traces:
     def partition_of(self, record: Item) -> str:
         """Return the partition of a record; nothing for a request, or if nobody has fetched it."""
         return next((delivery.partition for delivery in self.deliveries.get(record.batch, ())), "")
+
+    def fetched_after(self, event: int) -> set[int]:
+        """Return the inputs that no consumer had fetched from their feed's topic before the event with this index."""
+        early = {batch for batch, deliveries in self.deliveries.items() if deliveries[0].event < event}
+        return {
+            fed.number
+            for fed in self.inputs
+            if not any(record.batch in early for record in self.at(Kind.TOPIC.place(fed.source)).get(fed.number, ()))
+        }
 
     def by_key(self, source: str) -> list[list[int]]:
         """Return, for each record key of a topic, the numbers of its inputs in log order.

@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from fencepost.harness.application.effects.expected import EACH, Effect, values_in
+from fencepost.harness.application.effects.orders import in_same_order, order_of
 from fencepost.harness.application.effects.traces import Traces
 
 #: By input and field, the hashed values.
@@ -16,18 +17,37 @@ def with_values(effect: Effect, first: Traces, second: Traces) -> Effect:
     return effect._replace(values=agreed, varying=sorted((_fields(own) | _fields(other)) - agreed.keys()))
 
 
+def with_ordered_values(effect: Effect, fields: Collection[str], first: Traces, repeated: Traces) -> Effect:
+    """Return an effect with those of the varying `fields` that are the same again if the input has the same order."""
+    agreed = _agreed(_values(effect, first), _values(effect, repeated))
+    # One value for all inputs is a choice of the process, and has come up twice by chance.
+    ordered = {field: by_input for field, by_input in agreed.items() if field in fields and EACH not in by_input}
+    if not ordered:
+        return effect
+    return effect._replace(
+        values={**effect.values, **ordered},
+        varying=[field for field in effect.varying if field not in ordered],
+        ordered=sorted(ordered),
+        order=order_of(first, effect.consumer.source),
+    )
+
+
 def with_later_values(effect: Effect, longer: Traces, known: Collection[int]) -> Effect:
     """Return an effect with the values of a longer run without faults, in the fields that agree for `known` inputs."""
     own = _values(effect, longer)
     common = own.keys() & known
+    order = order_of(longer, effect.consumer.source) if effect.ordered else {}
+    has_same_order = common <= in_same_order(effect.order, order)
     agreed = {
         field: by_input
         for field, by_input in _agreed(own, own).items()
         if field in effect.values
+        and (has_same_order or field not in effect.ordered)
         and all(usual_values(effect, field, number) in (None, own[number].get(field, set())) for number in common)
     }
     varying = _fields(own).union(effect.varying, effect.values) - agreed.keys()
-    return effect._replace(values=agreed, varying=sorted(varying))
+    ordered = [field for field in effect.ordered if field in agreed]
+    return effect._replace(values=agreed, varying=sorted(varying), ordered=ordered, order=order if ordered else {})
 
 
 def usual_values(effect: Effect, field: str, number: int) -> set[str] | None:

@@ -65,7 +65,8 @@ class RunCase(NamedTuple):
     only: the indexes of the instances that are left after shrinking; empty for all.
     script: a fixed order of input and further faults. Only the runs of `exec --sweep` have one.
     effects: where the input must end, as runs without faults have shown. None if there were none yet.
-    staged: the consumers to release one by one, with the script's input in reverse.
+    staged: the consumers to release one by one.
+    is_reversed: a staged run has the script's input in reverse.
     reading: the partitions that are read in a run without faults, and so must be here.
     removes_dead_members: a group need not wait for the session of a process that has ended.
     probes: bad records, which take the place of the feeds' input.
@@ -86,6 +87,7 @@ class RunCase(NamedTuple):
     reading: Sequence[str] = ()
     removes_dead_members: bool = False
     probes: Sequence[Probe] = ()
+    is_reversed: bool = False
 
     @property
     def service(self) -> str:

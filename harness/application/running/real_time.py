@@ -14,7 +14,7 @@ from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.probed_services import ProbedServices
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.cluster.services import RunningServices, create_fed_topics
-from fencepost.harness.application.cluster.staged_services import StagedServices
+from fencepost.harness.application.cluster.staged_services import StagedServices, with_reversed_input
 from fencepost.harness.application.processes.command import Command
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -101,4 +101,6 @@ def _services_of(run: RunCase, cluster: LiveCluster, watch: ProgressListener) ->
         return RunningServices(context, watch, tracer)
     if tracer is None or not run.staged:
         return ScriptedServices(context, watch, tracer, run.script)
+    if run.is_reversed:
+        context = with_reversed_input(context, run.script)
     return StagedServices(context, watch, tracer, run.script, run.staged)

@@ -3,7 +3,8 @@
 A second run, with the input reversed, shows which topics, tables and files each consumer writes. If one of them has no
 trace of single inputs, as a total has not, a third run with less input shows whether it depends on the input at all. A
 further short run with malformed records shows whether the usual input was merely rejected. If several instances
-leave several items for an input, a run with one instance shows whether those are duplicates.
+leave several items for an input, a run with one instance shows whether those are duplicates. And if the first two
+differ in a value, a run with the input in its first order shows whether that is noise or depends on the order.
 """
 
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ from fencepost.harness.application.effects.learning import Control, learn
 from fencepost.harness.application.effects.numbers import may_depend_on_instances, with_one_instance
 from fencepost.harness.application.effects.rejections import Probed, unproven, with_rejections
 from fencepost.harness.application.effects.sensitivity import relied_on, with_sensitivity
+from fencepost.harness.application.effects.traces import Traces
 from fencepost.harness.application.processes.probe.call_sites import PARSE
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time, run_directory
@@ -43,15 +45,16 @@ def expected_effects(
     demands = plan.deployment.expected.effects
     if consumers[1:] and result.report.application_facts.real_kafka:  # only simulated brokers can hold a consumer back
         plan = replace(plan, time=Time())
-    run_record = _perform(plan, run, first, consumers, watch).record
+    in_reverse = run._replace(is_reversed=True)
+    run_record = _perform(plan, in_reverse, first, consumers, watch).record
     if consumers[1:] and plan.deployment.endpoints and not run_record.fed.accepted_ids:
         # The answer to a request waits for a consumer, so all effects count as those of the request.
         first = first._replace(consumers=consumers[:1])
-        run_record = _perform(plan, run, first, first.consumers, watch).record
+        run_record = _perform(plan, in_reverse, first, first.consumers, watch).record
     if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
         question = _unfinished(run_record, "a second run without faults, with its input reversed and at once")
         return ExpectedEffects(consumers, unchecked=consumers, questions=[question])
-    expected = learn(first, run_record.observed.control, demands)
+    expected = _learnt(plan, run, first, run_record.observed.control, watch)
     expected = _with_one_instance(plan, run, first, expected, watch)
     expected = _with_probes(plan, run, result.record, expected, watch)
     if not relied_on(expected, demands):
@@ -61,6 +64,24 @@ def expected_effects(
         question = _unfinished(run_record, "a third run without faults, with half of the input")
         return expected._replace(questions=[*expected.questions, question])
     return with_sensitivity(expected, run_record.observed.control.traces, demands)
+
+
+def _learnt(
+    plan: ApplicationPlan, run: RunCase, first: Control, second: Control, watch: ProgressListener
+) -> ExpectedEffects:
+    """Learn from two runs, and repeat the first if they leave open whether a value is noise."""
+    questions = []
+
+    def repetition() -> Traces | None:
+        # In stages, so that a value which depends on the order between two consumers does not agree by accident.
+        run_record = _perform(plan, run, first, first.consumers, watch).record
+        if run_record.observed is None or run_record.failures or run_record.services.backlog.instances:
+            questions.append(_unfinished(run_record, "a further run without faults, with its input at once"))
+            return None
+        return run_record.observed.control.traces
+
+    expected = learn(first, second, plan.deployment.expected.effects, repetition)
+    return expected._replace(questions=[*expected.questions, *questions])
 
 
 def _with_one_instance(

@@ -30,8 +30,9 @@ from fencepost.histories.store import COMMAND, read_json
 
 #: A run with a script has the second format, because a reader of the first would repeat it without.
 _FORMAT, _SCRIPTED_FORMAT = 1, 2
-#: Likewise for one with the effects that runs without faults have shown. Format 3 lacks the numbers of each input.
-_EFFECTS_FORMAT = 4
+#: Likewise for one with the effects that runs without faults have shown. Format 3 lacks the numbers of each input, and
+#: format 4 the values that depend on its order.
+_EFFECTS_FORMAT = 5
 _KEY_BYTES = 32
 #: Only a case of a library's sweep has slashes in the name of its run. The store replaces them.
 _NAME = re.compile(r"(sweep/(producer|consumer|pipeline)/[\w:-]+/)?[^/\\]+")
@@ -98,7 +99,9 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
     try:
         signature = data.pop("signature")
         if data["format"] not in range(_FORMAT, _EFFECTS_FORMAT + 1):
-            raise InputError(f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 to 4")
+            raise InputError(
+                f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 to {_EFFECTS_FORMAT}"
+            )
         command = _command_of(data)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None

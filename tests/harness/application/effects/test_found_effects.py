@@ -543,3 +543,52 @@ def test_a_refusal_says_if_the_service_never_gave_up(fencepost: Command, tries: 
     # A wait that begins just before the refusal ends must fit into the recovery timeout.
     code, out, _ = fencepost("exec", "--quick", "--jobs=1", "--case=call-1/refused", "--recover-within=90s")
     assert (code, "error handling was not reached" in " ".join(out.split())) == (0, is_retrying), out
+
+
+IN_MEMORY = "seen.add(id); sql('INSERT INTO once VALUES (?, ?) ON CONFLICT DO NOTHING', id, 250 * len(seen))"
+IN_THE_TABLE = "sql('INSERT INTO once SELECT ?, 250 * count(*) + 250 FROM once WHERE true ON CONFLICT DO NOTHING', id)"
+REQUIRED_VALUE = 'effects."table:once#value" = "required"\n'
+
+
+@pytest.mark.parametrize(
+    ("work", "keys", "partitions", "verdict", "words"),
+    [
+        pytest.param(IN_MEMORY, "", 1, "unknown", "#value has another value", marks=pytest.mark.slow),
+        pytest.param(IN_MEMORY, REQUIRED_VALUE, 1, "invalid", "#value has another value", marks=pytest.mark.slow),
+        pytest.param(IN_THE_TABLE, REQUIRED_VALUE, 1, "valid", "", marks=pytest.mark.slow),
+        pytest.param(IN_THE_TABLE, REQUIRED_VALUE, 2, "unknown", "was not compared", marks=pytest.mark.slow),
+        soak(IN_THE_TABLE, "", 2, "valid", ""),
+    ],
+)
+def test_a_running_balance_must_survive_a_crash(
+    fencepost: Command, work: str, keys: str, partitions: int, verdict: str, words: str
+) -> None:
+    Path("fencepost.toml").write_text(
+        SMALL.replace('"orders"', f'"orders:{partitions}"') + keys + FEED + command("late", work)
+    )
+    result = json.loads(
+        fencepost("exec", "--json", "--virtual-time", "--schedule=crash-after-commit", "--no-shrink")[1]
+    )
+    assert (result["verdict"], words in reasons(result)) == (verdict, True), reasons(result)
+
+
+@pytest.mark.slow
+def test_a_row_number_that_skips_after_a_crash_is_not_compared(fencepost: Command) -> None:
+    work = f"{AUDIT}; sql('DELETE FROM each WHERE name = ? AND n < (SELECT max(n) FROM each)', id)"
+    result = result_of(fencepost, FEED + command("late", work), "crash-before-commit")
+    assert (result["verdict"], "the values of n in table:each" in str(result)) == ("valid", True), reasons(result)
+
+
+@pytest.mark.slow
+def test_a_required_field_beside_a_pipeline_is_not_passed_over(fencepost: Command) -> None:
+    keys = 'pipeline = "orders:out"\neffects."topic:out#value" = "required"\n' + command("late", SEND)
+    assert "topic:out#value is required, but was not compared" in reasons(without_faults(fencepost, keys))
+
+
+@pytest.mark.slow
+def test_init_gives_one_partition_to_a_consumer_that_chooses_and_commits_the_first(fencepost: Command) -> None:
+    source = Path("service.py").read_text().replace("Consumer(topic, ", "Consumer(")
+    choice = "        consumer.assign([__import__('aiokafka').TopicPartition(topic, 0)])\n        outbox:"
+    Path("service.py").write_text(source.replace("        outbox:", choice))
+    code, out, text = initialised(fencepost, "late", ROW)
+    assert (code, "orders:1" in tomllib.loads(text)["topic"]) == (0, True), out
