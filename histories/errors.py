@@ -36,6 +36,10 @@ class HistoryError(InputError):
 class LineError(HistoryError):
     """A line of a history cannot be used. The message begins with its number; the caller knows the file's name."""
 
+    def in_file(self, name: str) -> HistoryError:
+        """Return the error with the file's name. That is empty if there are several, whose lines name their files."""
+        return HistoryError(f"{name} {self}" if name else str(self))
+
 
 class StoreError(FencepostError):
     """The store cannot be written or read, for example because the disk is full or a permission is missing."""

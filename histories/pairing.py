@@ -27,10 +27,11 @@ from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from fencepost.histories.errors import HistoryError
+from fencepost.histories.errors import LineError
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.logical_time import PLAIN_CLOCK, Clock, moments_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp, SessionOp
+from fencepost.histories.foreign.outcomes import CLIENT_FUNCTIONS
 from fencepost.histories.text.notation import literal
 
 __all__ = ["FAIL", "INFO", "OK", "Call", "Clock", "pair"]
@@ -75,19 +76,25 @@ def pair(ops: Iterable[HistoryOp], name: str = "history", notes: list[str] | Non
     notes: a list to which notes are added about how the order was determined.
     Raises HistoryError, with the file and the line, for the errors that the module's docstring lists.
     """
-    notes_out: list[str] = [] if notes is None else notes
-    lines, positions, completions = _matched(ops, name, notes_out)
+    try:
+        return _paired(ops, [] if notes is None else notes)
+    except LineError as error:
+        raise error.in_file(name) from None
+
+
+def _paired(ops: Iterable[HistoryOp], notes: list[str]) -> list[Call]:
+    lines, positions, completions = _matched(ops, notes)
     if lines and isinstance(lines[0], SessionOp):
         return _calls_of_sessions(lines, completions)
     whole = IntervalOp in map(type, lines)
-    moments, clock = moments_of(lines, whole, notes_out)
+    moments, clock = moments_of(lines, whole, notes)
     calls = [
         _call(lines, moments or positions, position, completions.get(position), clock)
         for position, line in enumerate(lines)
         if line.type == INVOKE
     ]
     calls.sort(key=attrgetter("call"))
-    return calls if moments is None else _without_overlaps(name, calls, whole, notes_out)
+    return calls if moments is None else _without_overlaps(calls, whole, notes)
 
 
 def has_only_session_order(lines: Sequence[HistoryOp]) -> bool:
@@ -112,9 +119,7 @@ def _calls_of_sessions(lines: Sequence[HistoryOp], completions: dict[int, int]) 
     ]
 
 
-def _matched(
-    ops: Iterable[HistoryOp], name: str, notes: list[str]
-) -> tuple[list[HistoryOp], list[int], dict[int, int]]:
+def _matched(ops: Iterable[HistoryOp], notes: list[str]) -> tuple[list[HistoryOp], list[int], dict[int, int]]:
     """Return the clients' lines, their positions in the history, and a map from invocation to completion."""
     lines: list[HistoryOp] = []
     positions: list[int] = []
@@ -134,25 +139,25 @@ def _matched(
                 most_unnamed = max(most_unnamed, len(unnamed))
             elif process in open_by_process:
                 before = lines[open_by_process[process]]
-                raise HistoryError(
-                    f"{name} line {op.line}: process {process} invokes {op.f} while its {before.f} of line "
+                raise LineError(
+                    f"line {op.line}: process {process} invokes {op.f} while its {before.f} of line "
                     f"{before.line} is open; a process does one thing at a time"
                 )
             else:
                 open_by_process[process] = place
         elif type_ in COMPLETIONS:
-            opened = _open_unnamed(name, lines, unnamed, op) if process is None else open_by_process.pop(process, None)
+            opened = _open_unnamed(lines, unnamed, op) if process is None else open_by_process.pop(process, None)
             if opened is None:
-                raise HistoryError(
-                    f"{name} line {op.line}: {type_} of {op.f} by process {process}, which has nothing "
+                is_note = type_ == INFO and op.f not in CLIENT_FUNCTIONS and all(line.f != op.f for line in lines)
+                raise LineError(
+                    f"line {op.line}: {type_} of {op.f} by process {process}, which has nothing "
                     "open; each completion needs an invoke before it"
+                    + (f"; if it is only a note, add --function {op.f}=ignore" if is_note else "")
                 )
-            _check_completion(name, lines[opened], op)
+            _check_completion(lines[opened], op)
             completions[opened] = place
         else:
-            raise HistoryError(
-                f"{name} line {op.line}: type {literal(type_)} must be one of {', '.join((INVOKE, *COMPLETIONS))}"
-            )
+            raise LineError(f"line {op.line}: type {literal(type_)} must be one of {', '.join((INVOKE, *COMPLETIONS))}")
         lines.append(op)
         positions.append(position)
     if nemesis_lines:
@@ -175,7 +180,7 @@ def _named(lines: list[HistoryOp], completions: dict[int, int]) -> list[HistoryO
     return named
 
 
-def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op: HistoryOp) -> int | None:
+def _open_unnamed(lines: Sequence[HistoryOp], unnamed: list[int], op: HistoryOp) -> int | None:
     """Remove and return the open invocation without a process that matches this completion.
 
     If none matches, return any open one, so that the caller reports the mismatch.
@@ -183,8 +188,8 @@ def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op:
     alike = [place for place in unnamed if lines[place].f == op.f]
     exact = [place for place in alike if lines[place].value == op.value]
     if len(alike) > 1 and not exact:
-        raise HistoryError(
-            f"{name} line {op.line}: {op.type} of {op.f}, of which {len(alike)} are open: give each "
+        raise LineError(
+            f"line {op.line}: {op.type} of {op.f}, of which {len(alike)} are open: give each "
             "line a process, so that the completion can be matched"
         )
     found = next(iter(exact or alike or unnamed), None)
@@ -193,32 +198,32 @@ def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op:
     return found
 
 
-def _check_completion(name: str, invocation: HistoryOp, completion: HistoryOp) -> None:
+def _check_completion(invocation: HistoryOp, completion: HistoryOp) -> None:
     if completion.f != invocation.f:
         completed, invoked = completion.f, invocation.f
         if not all(re.fullmatch(r"[!-~]+", str(one)) for one in (completed, invoked)):
             # Errors are printed with single spaces, so only an escape shows a second one.
             completed, invoked = (re.sub(r"(?<= ) ", r"\\x20", repr(one)) for one in (completed, invoked))
-        raise HistoryError(
-            f"{name} line {completion.line}: {completion.type} of {completed} by process {completion.process}, "
+        raise LineError(
+            f"line {completion.line}: {completion.type} of {completed} by process {completion.process}, "
             f"whose open operation is the {invoked} of line {invocation.line}"
         )
     if completion.key != invocation.key and completion.key is not None and invocation.key is not None:
-        raise HistoryError(
-            f"{name} line {completion.line}: {completion.f} completes on the key "
+        raise LineError(
+            f"line {completion.line}: {completion.f} completes on the key "
             f"{literal(completion.key):.40}, but was "
             f"invoked on {literal(invocation.key):.40} (line {invocation.line}); a completion must have the key of its "
             "invocation"
         )
     if invocation.time is not None and completion.time is not None and completion.time < invocation.time:
-        raise HistoryError(
-            f"{name} line {completion.line}: process {completion.process} completed {completion.f} at time "
+        raise LineError(
+            f"line {completion.line}: process {completion.process} completed {completion.f} at time "
             f"{completion.time}, before its invocation at {invocation.time} (line {invocation.line})"
         )
 
 
-def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str]) -> list[Call]:
-    """Raise HistoryError if, by their times, two calls of one process overlap. For intervals, split the clients."""
+def _without_overlaps(calls: list[Call], whole: bool, notes: list[str]) -> list[Call]:
+    """Raise LineError if, by their times, two calls of one process overlap. For intervals, split the clients."""
     last: dict[Any, Call] = {}
     for call in calls:
         before = last.get(call.process)
@@ -229,8 +234,8 @@ def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str
                 )
                 return [call._replace(process=f"operation {number}") for number, call in enumerate(calls)]
             time = call.clock.time
-            raise HistoryError(
-                f"{name} line {call.line}: process {call.process} invokes {call.f} at time {time(call.call)} while its "
+            raise LineError(
+                f"line {call.line}: process {call.process} invokes {call.f} at time {time(call.call)} while its "
                 f"{before.f} of line {before.line} is open until {time(before.ret)}; a process does one thing at a "
                 "time"
             )

@@ -124,10 +124,11 @@ class EventTable:
     """Stores the events of a history compactly in the C extension, if that is available.
 
     If the extension cannot store an event, that event and all later ones are kept as Python objects.
+    is_one_file: False keeps all as objects, because the extension cannot store which file a line is from.
     """
 
-    def __init__(self) -> None:
-        extension = compiled.extension()
+    def __init__(self, is_one_file: bool = True) -> None:
+        extension = compiled.extension() if is_one_file else None
         self._table = None if extension is None else extension.Table(HistoryOp, IntervalOp, Call)
         self._rest: list[HistoryOp] = []
 

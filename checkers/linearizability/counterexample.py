@@ -22,6 +22,7 @@ class LocatedOperation(Operation):
     is_query: the operation is a read, so messages show its result even if that is nil.
     has_times: False if the history has no times, so that `call` and `ret` are positions in it.
     line: the line of its invocation in the file, or 0.
+    file: the name of that file, if the history has several.
     place: how messages find it if the file has no indexes, such as "line 7".
     text: the model's own description of it.
     """
@@ -30,6 +31,7 @@ class LocatedOperation(Operation):
     is_query = False
     has_times = True
     line = 0
+    file = ""
     place = ""
     text = ""
 
@@ -200,6 +202,8 @@ def plain(operation: Operation) -> dict[str, Any]:
     if isinstance(operation, LocatedOperation) and operation.indexes is not None:
         data["index"], data["completion_index"] = operation.indexes
         data["line"] = operation.line or None
+        if operation.file:
+            data["file"] = operation.file
     return data
 
 

@@ -17,6 +17,7 @@ _SECTIONS = {
     "dbcop-bincode and cobra": ("formats.transactions.binary",),
     "s2": ("formats.s2_events",),
     "fencepost": ("formats.run_history",),
+    "Several files": ("formats.several_files",),
     "Recordings": ("foreign.recordings",),
     "Lines that are not operations": ("formats.markers",),
     "Times": (
@@ -31,7 +32,7 @@ _SECTIONS = {
     "Completions": ("interpretation.completions",),
     "Answers of commands": ("interpretation.answers",),
     "Initial values": ("interpretation.initial",),
-    "Negative answers": ("interpretation.negative_answers",),
+    "Negative answers": ("interpretation.negative_answers", "interpretation.zero_values"),
     "Other names": ("foreign.names",),
     "Fields that are not read": ("interpretation.unread_fields",),
     "Converted histories": ("formats.in_order", "formats.json_keywords"),

@@ -3,7 +3,7 @@
 import gc
 import math
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -59,7 +59,7 @@ class HistoryResult:
 
 
 def check_history(
-    path: Path | str | RecordedHistory,
+    path: Path | str | Sequence[Path | str] | RecordedHistory,
     model: str | Model | type[Model],
     *,
     format: str | None = None,  # noqa: A002
@@ -80,7 +80,8 @@ def check_history(
 ) -> HistoryResult:
     """Check a history in any format, or a recording, against a built-in model or your own.
 
-    path: a file (may be gzipped), a run directory, "-" for standard input, or what `exercise` has returned.
+    path: a file (may be gzipped), a run directory, "-" for standard input, or what `exercise` has returned. A list of
+        files is one history, if their operations have times.
     model: a name that `fencepost check --models` lists, an object or a class with `step`, or "FILE.py:Class".
     format, level, per_key, initial, only, engine, explain: like the command's options; `per_key=False` is `--whole`.
     fields, functions: like `--field` and `--function`, such as {"Payload": "value"}.
@@ -100,7 +101,7 @@ def check_history(
             raise InputError("--level: your model is checked for linearizability; remove --level")
         options = [*_texts(options), level_option(name, levels)]
     request = CheckRequest(
-        source=path,
+        source=_source(path),
         model=name,
         own=own,
         orders=orders,
@@ -168,6 +169,16 @@ def analysis_of(result: HistoryResult) -> Analysis:
         return search
     undecided = [Undecided(None, search.operations, 0, 0, f"the plan, because {gap}") for gap in result.evidence.gaps]
     return Analysis(result.verdict, search.operations, AnalysisDetails([], undecided, search.explored, search.engine))
+
+
+def _source(
+    path: Path | str | Sequence[Path | str] | RecordedHistory,
+) -> Path | str | tuple[Path, ...] | RecordedHistory:
+    if isinstance(path, str | RecordedHistory) or not isinstance(path, Sequence):
+        return path
+    if not path:
+        raise InputError("there is no history to check; name at least one file")
+    return tuple(map(Path, path)) if path[1:] else path[0]
 
 
 def _option_text(value: object) -> str:

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import INVOKE
-from fencepost.histories.foreign.operations import HistoryOp
+from fencepost.histories.foreign.operations import FileLine, HistoryOp
 
 
 class Clock(NamedTuple):
@@ -77,16 +77,17 @@ def _filled(lines: Sequence[HistoryOp], notes: list[str]) -> list[int]:
 
 def _break_ties(lines: Sequence[HistoryOp], times: list[int], notes: list[str]) -> tuple[list[int], Clock]:
     """Return moments that order the lines of equal time, wherever a call follows a return."""
-    is_sorted = all(before <= after for before, after in pairwise(times))
+    is_joined = isinstance(lines[0].line, FileLine)  # the order of files means nothing
+    is_sorted = not is_joined and all(before <= after for before, after in pairwise(times))
     steps = _steps_of_lines(lines, times) if is_sorted else steps_of_processes(lines, times)
     unit = max(steps) + 1
     if unit == 1:
         return times, PLAIN_CLOCK
+    why = "there are several files" if is_joined else "the lines are not sorted by time"
     notes.append(
         TIES_IN_FILE_ORDER
         if is_sorted
-        else "the lines are not sorted by time: operations with the same time overlap, unless they belong to one "
-        "process"
+        else f"{why}: operations with the same time overlap, unless they belong to one process"
     )
     fits = max(times) - min(times) < (2**63 - 1) // unit
     clock = Clock(unit, min(times)) if fits else Clock(unit, ranked=tuple(sorted(set(times))))

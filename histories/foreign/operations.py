@@ -5,7 +5,7 @@ data: None, bool, int, float, str, list, dict. A keyword becomes a str without i
 and a tagged literal becomes its data.
 """
 
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 #: The process name of the nemesis in Jepsen's histories. Its lines are not client operations.
 NEMESIS = "nemesis"
@@ -25,6 +25,25 @@ class UnclearError(str):
     """The error of an `ok` completion for a user's model, which may be a timeout, a refusal or an answer."""
 
     __slots__ = ()
+
+
+class FileLine(int):
+    """The number of a line in a history of several files. As a text, it names its file too.
+
+    first_index: the index of the file's first operation.
+    """
+
+    __slots__ = ()
+    file: ClassVar[str]
+    first_index: ClassVar[int]
+
+    @classmethod
+    def of(cls, file: str, first_index: int) -> "type[FileLine]":
+        """Return the type of one file's lines. An attribute of each line would need more memory than its operation."""
+        return type(cls.__name__, (cls,), {"__slots__": (), "file": file, "first_index": first_index})
+
+    def __str__(self) -> str:
+        return f"{int(self)} of {self.file}"
 
 
 class HistoryOp(NamedTuple):

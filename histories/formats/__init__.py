@@ -12,6 +12,7 @@ from codecs import BOM_UTF8
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from itertools import chain, count
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.errors import InputError
@@ -32,6 +33,7 @@ from fencepost.histories.formats.recognise import (
     recognise,
 )
 from fencepost.histories.formats.renamed import with_functions
+from fencepost.histories.formats.several_files import JoinedFiles, checked_files
 from fencepost.histories.formats.source import Lines, Source, open_lines, parts_of, watch_files
 from fencepost.histories.formats.times import with_whole_times
 from fencepost.histories.on_demand import OnDemand, imported
@@ -69,7 +71,7 @@ def __getattr__(name: str) -> Any:
 
 
 def read_operations(
-    source: Source,
+    source: Source | tuple[Path, ...],
     format: str | None = None,  # noqa: A002
     name: str | None = None,
     notes: list[str] | None = None,
@@ -79,6 +81,7 @@ def read_operations(
     """Yield the operations of a history, in file order.
 
     source: the path of a file (may be gzipped) or of a run directory, "-" for standard input, or a binary stream.
+        A tuple of files is one history, if their operations have times.
     format: one of `FORMATS`, or None to detect it.
     name: the source's name in messages.
     notes: a list that receives notes, such as which lines were skipped. It is complete after the last operation.
@@ -95,14 +98,17 @@ def read_operations(
 
 
 def _read_parts(
-    source: Source, format_: str | None, name: str | None, reading: ReadContext
+    source: Source | tuple[Path, ...], format_: str | None, name: str | None, reading: ReadContext
 ) -> Generator[Iterator[HistoryOp], None, None]:
     """Yield the operations of each file. They must be used up before the next file is asked for."""
-    parts = parts_of(source)
+    parts = checked_files(source) if isinstance(source, tuple) else parts_of(source)
+    joined = JoinedFiles(reading) if isinstance(source, tuple) else None
     indexes = count()
     for part in parts:
         lines = open_lines(part, name, reading)
         try:
+            if joined:
+                joined.begin(lines)
             found = format_ or recognise(lines)
             ops = FORMATS[found](lines)
             names = reading.names
@@ -110,12 +116,17 @@ def _read_parts(
                 ops = _with_fields(ops, lines)
             if names.functions or names.ignored_results or names.ignored_arguments:
                 ops = with_functions(ops, reading, rename=found != INTERVALS)
-            yield ops if len(parts) == 1 else (op._replace(index=next(indexes)) for op in ops)
+            if joined:
+                yield joined.operations(ops, lines, found)
+            else:
+                yield ops if len(parts) == 1 else (op._replace(index=next(indexes)) for op in ops)
             for note in lines.notes():
-                reading.note(note)
+                reading.note(f"{lines.name}: {note}" if joined and note not in lines.remarks else note)
         finally:
             lines.close()
-    if watches := watch_files(source):
+    if joined:
+        joined.end()
+    if not isinstance(source, tuple) and (watches := watch_files(source)):
         from fencepost.histories.formats.etcd_reports import read_watches
 
         read_watches(watches, reading)

@@ -280,7 +280,7 @@ class _Reader:
             raise self._error(f"the operation is ok {_NO_RETURN}")
         if stated is None and not has_return and _says_ok(data):
             self._answered = self._answered or self._error(f"the operation is ok {_NO_RETURN}")
-        client = data.pop("process", f"operation {self._position // 2}")
+        client = data.pop("process", f"operation {(self._lines.first_index + self._position) // 2}")
         answer = data.pop("output", None)
         beside = {} if _OUTCOME.isdisjoint(data) else {name: data.pop(name) for name in [*data] if name in _OUTCOME}
         has_input = "input" in data

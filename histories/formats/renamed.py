@@ -4,10 +4,11 @@ If a field of a JSON or EDN history is missing, common spellings are used: `clie
 `method` for `f`; `val`, `arg` or `result` for `value`; `err` for `error`; and many names for `time`.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings, synonyms
@@ -120,6 +121,38 @@ def with_functions(ops: Iterator[HistoryOp], reading: ReadContext, rename: bool)
                 value = None
             op = op._replace(f=f, value=value, extra=extra)
         yield op
+
+
+def only_functions(
+    ops: Iterator[HistoryOp], wanted: Sequence[str], name: str, reading: ReadContext
+) -> Iterator[HistoryOp]:
+    """Yield the lines of the wanted functions, and of the nemesis. Like ignored ones, the others need not pair up.
+
+    name: that of the history. Raises InputError at its end if it lacks a wanted function.
+    """
+    seen: set[str] = set()
+    #: By process, whether its open operation is kept.
+    is_kept: dict[Any, bool] = {}
+    dropped = 0
+    for op in ops:
+        if op.process == NEMESIS:
+            yield op
+            continue
+        seen.add(op.f)
+        is_wanted = op.f in wanted
+        if op.type == INVOKE:
+            is_kept[op.process] = is_wanted
+            dropped += not is_wanted
+        elif is_wanted or op.type != INFO or not is_kept.get(op.process):  # else it is a note during an operation
+            was_kept = is_kept.pop(op.process, None)
+            # A completion that misnames a kept operation is left to the pairing, which refuses it.
+            is_wanted |= bool(was_kept) and op.process is not None
+            dropped += was_kept is None and not is_wanted and op.process is not None
+        if is_wanted:
+            yield op
+    if seen and (missing := [f for f in wanted if f not in seen]):
+        raise InputError(f"--only {missing[0]}: {name} has no such function; it has {', '.join(sorted(seen))}")
+    reading.left_out["operations dropped by --only"] += dropped
 
 
 def _is_among(functions: list[str], theirs: str, ours: str) -> bool:

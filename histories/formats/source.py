@@ -6,8 +6,9 @@ are read line by line, but a JSON array and the formats of isolation checkers ar
 These are errors: a line over 512 MiB, nesting over 200 levels, a multi-line EDN string over 100,000 characters, an
 integer over 4,300 digits, and a time over 64 bits.
 
-`--time-limit` (60 s) and `--memory` (2 GiB, enough for one to two million operations) also apply to reading. If either
-is reached, or the system runs out of memory, the verdict is `unknown`.
+`--time-limit` (60 s) and `--memory` (2 GiB) also apply to reading. If either is reached, or the system runs out of
+memory, the verdict is `unknown`. That memory is enough for one to two million operations on registers, but only for
+about 400,000 transactions of `list-append` (`python -m benchmarks.list_memory`).
 """
 
 import gzip
@@ -63,6 +64,7 @@ class Lines:
 
     number: the number of the current line, from 1.
     remarks: notes for the user about how the text was interpreted, without duplicates.
+    first_index: how many operations the files before it have, if several are one history.
     """
 
     def __init__(
@@ -71,7 +73,7 @@ class Lines:
         self.name = name
         self.reading = reading or ReadContext()
         self._unpaced_bytes = 0
-        self.number = 0
+        self.number = self.first_index = 0
         self._binary = file
         self._file: IO[bytes] | _Recoded = file
         self._owned = owned

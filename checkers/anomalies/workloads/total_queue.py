@@ -17,6 +17,7 @@ from fencepost.checkers.anomalies.workloads.findings import Check, element_of, e
 from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, refused_as
+from fencepost.histories.interpretation.zero_values import is_zero, zero_words
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.text.notation import literal
 from fencepost.histories.text.plurals import count
@@ -58,13 +59,25 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             (element_of(call), call) for call in paced(own, check.spend) if call.f == "enqueue" and call.type != FAIL
         ]
         acknowledged = [(element, call) for element, call in entered if call.type == OK]
+        attempted = Counter(element for element, _ in entered)
+        for element in [element for element in taken if element not in attempted]:
+            if _may_mean_empty(takers[element], own):
+                check.evidence.gap(f"{zero_words(takers[element])}; if that means that it found nothing, record nil")
+                del taken[element]
         check.evidence.check("dequeued elements", taken.total())
-        yield from _too_many(taken, takers, Counter(element for element, _ in entered))
+        yield from _too_many(taken, takers, attempted)
         missing = Counter(element for element, _ in acknowledged) - taken
         if missing:
             yield from _lost(missing, dict(acknowledged), own, check)
         elif not taken:
             check.evidence.gap("nothing was tested: no enqueue was acknowledged, and nothing was taken out")
+
+
+def _may_mean_empty(taker: Call, calls: list[Call]) -> bool:
+    """Whether a dequeue has returned a zero value, as Go does for an empty queue, that nobody tried to enqueue."""
+    if taker.f != "dequeue" or not is_zero(taker.result):
+        return False
+    return all(call.f != "enqueue" or element_of(call) != hashable(taker.result) for call in calls)
 
 
 def _looked(call: Call) -> bool:

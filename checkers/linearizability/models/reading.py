@@ -12,6 +12,7 @@ Each `Reader` says which of these its model understands (see `negative_answers`)
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import chain
 from typing import Any
 
 from fencepost.checkers.core.budget import paced
@@ -27,6 +28,7 @@ from fencepost.histories.interpretation.completions import REPEATING, is_plain_c
 from fencepost.histories.interpretation.negative_answers import NegativeAnswers
 from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.interpretation.samples import Sample
+from fencepost.histories.interpretation.zero_values import ZeroValues
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.tables import CallTable
 from fencepost.histories.text.notation import literal
@@ -49,6 +51,7 @@ class Reader:
     answers: for each meaning of a write's result that the model can check, such as "the previous value", the function
         name that such a call is given.
     answering: the conversion of each function that `answers` names.
+    is_queue: a dequeue or a pop may return a zero value for nothing (see `zero_values`).
     """
 
     model: str
@@ -61,6 +64,7 @@ class Reader:
     refine: Callable[[Recorded, ReadContext], None] | None = None
     answers: Checkable = field(default_factory=dict)
     answering: Mapping[str, Conversion] = field(default_factory=dict)
+    is_queue: bool = False
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """Return the operations. Raises HistoryError for calls that the model does not support."""
@@ -74,6 +78,8 @@ class Reader:
     def read(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Recorded:
         """Return the operations, and record notes and counts in `reading`. For `per_key`, see `interpret_calls`."""
         calls, earlier_gaps = self._interpreted(calls, reading, per_key)
+        if self.is_queue:
+            calls = ZeroValues(iter(calls), reading).read(calls)
         unused = UnusedValues(self.model, reading)
         operations = self._converted(paced(calls, reading.spend), unused, reading)
         if self.refine is not None:
@@ -87,9 +93,11 @@ class Reader:
             sample = Sample(calls, self._function_synonyms, per_key, self.fields)
             if chosen := sample.choose(partial(self._is_plain, reading), partial(self._needs_all, reading)):
                 unused = UnusedValues(self.model, reading)
-                for batch in sample.merged(self._interpreted(chosen, reading, per_key)[0], reading):
+                interpreted = self._interpreted(chosen, reading, per_key)[0]
+                zeros = ZeroValues(chain.from_iterable(sample.merged(interpreted, ReadContext())), reading)
+                for batch in sample.merged(interpreted, reading):
                     reading.spend()
-                    yield self._converted(batch, unused, reading)
+                    yield self._converted(zeros.read(batch) if self.is_queue else batch, unused, reading)
                 return
         yield self.read(list(paced(calls, reading.spend)), reading, per_key)
 

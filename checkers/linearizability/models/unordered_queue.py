@@ -115,6 +115,7 @@ KINDS = (
             {"enqueue": command, "dequeue": query},
             # A dequeue that failed with "empty" is checked as one that returned None.
             negative_answers=NegativeAnswers({"dequeue": None}),
+            is_queue=True,
         ),
         initial="a list of its elements",
     ),

@@ -52,7 +52,7 @@ from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.recordings import RecordedHistory
 from fencepost.histories.formats import read_operations
 from fencepost.histories.formats.python_values import as_in_a_file
-from fencepost.histories.formats.renamed import with_functions
+from fencepost.histories.formats.renamed import only_functions, with_functions
 from fencepost.histories.interpretation.initial import InitialByKey
 from fencepost.histories.interpretation.invocations import with_invocations
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
@@ -131,7 +131,9 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
             raise HistoryError(
                 f"{request.name}: this format does not fit the model {request.model}; use --model {reading.usual_model}"
             ) from None
-        raise HistoryError(f"{request.name} {error}" if isinstance(error, LineError) else str(error)) from None
+        if isinstance(error, LineError):
+            raise error.in_file(request.name_before_line) from None
+        raise HistoryError(str(error)) from None
     except Exception as error:
         if (
             isinstance(error, FencepostError)
@@ -180,12 +182,20 @@ def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
 
 
 def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
-    if not isinstance(request.source, RecordedHistory):
-        return with_invocations(read_operations(request.source, request.format, reading=reading), reading)
+    if isinstance(request.source, RecordedHistory):
+        ops = _recorded_lines(request.source, request, reading)
+    else:
+        ops = read_operations(request.source, request.format, reading=reading)
+    if request.only:
+        ops = only_functions(ops, request.only, request.name, reading)
+    return ops if isinstance(request.source, RecordedHistory) else with_invocations(ops, reading)
+
+
+def _recorded_lines(recording: RecordedHistory, request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
     if request.format or request.names.fields:
         raise InputError("a recording has no format and no other names of fields; remove `format` and `fields`")
-    reading.begin_recording(request.source.unit)
-    events = request.source.events()
+    reading.begin_recording(recording.unit)
+    events = recording.events()
     if request.reader is None:
         events = [event._replace(value=as_in_a_file(event.value)) for event in events]
     return with_functions(iter(events), reading, rename=True)
@@ -341,28 +351,25 @@ def _calls(
     watch: ProgressListener,
     nemesis: dict[int, HistoryOp],
 ) -> Sequence[Call]:
-    events = _watched(_lines(request, reading), reading, watch, nemesis)
+    events = EventTable(is_one_file=not isinstance(request.source, tuple))
+    _read_into(events, _lines(request, reading), reading, watch, nemesis)
     used_fields = fields_read(request.model, options) if request.reader is None else request.reader.fields
-    calls = _paired(events, request.name, used_fields, reading)
+    calls = _paired(events, request.name_before_line, used_fields, reading)
     if request.reader is None:
         calls = list(paced(calls, reading.spend))
     reading.spend()
-    if not request.only:
-        return calls
-    kept = [call for call in calls if call.f in request.only]
-    missing = [f for f in request.only if all(call.f != f for call in kept)]
-    if missing and calls:
-        there = sorted({call.f for call in calls})
-        raise InputError(f"--only {missing[0]}: {request.name} has no such function; it has {', '.join(there)}")
-    reading.left_out["operations dropped by --only"] += len(calls) - len(kept)
-    return kept
+    return calls
 
 
-def _watched(
-    ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener, nemesis: dict[int, HistoryOp]
-) -> EventTable:
+def _read_into(
+    lines: EventTable,
+    ops: Iterator[HistoryOp],
+    reading: ReadContext,
+    watch: ProgressListener,
+    nemesis: dict[int, HistoryOp],
+) -> None:
     """Read all events within the limits of time and memory, and collect the faults' lines in `nemesis`."""
-    lines, count = EventTable(), 0
+    count = 0
     while piece := [*islice(ops, _LINES_PER_CHECK)]:
         if lines.extend(piece):
             of_nemesis = {position: op for position, op in enumerate(piece, count) if op.process == NEMESIS}
@@ -371,7 +378,6 @@ def _watched(
         count += len(piece)
         reading.spend()
         watch.at(count)
-    return lines
 
 
 def _anomalies(

@@ -14,6 +14,7 @@ from fencepost.checkers.linearizability.models.base import described
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.logical_time import PLAIN_CLOCK
+from fencepost.histories.foreign.operations import FileLine
 from fencepost.histories.foreign.time_units import TimeWriter
 from fencepost.histories.pairing import Call
 
@@ -76,6 +77,7 @@ class Locator:
             if call.process == operation.process:
                 located.indexes = call.index, call.completion_index
                 located.line = call.line if self._has_lines else 0
+                located.file = call.line.file if isinstance(call.line, FileLine) else ""
                 if not self._has_indexes:
                     located.place = f"line {call.line}" if self._has_lines else self._in_array(call)
                 break
@@ -84,9 +86,12 @@ class Locator:
 
     def _in_array(self, call: Call) -> str:
         """Return the place of a call in a file of one line. Porcupine's operations have times, unlike its events."""
-        return f"line {call.line}, element {(call.index // 2 if self.time.has_times else call.index) + 1}"
+        index = call.index - (call.line.first_index if isinstance(call.line, FileLine) else 0)
+        return f"line {call.line}, element {(index // 2 if self.time.has_times else index) + 1}"
 
 
 def has_lines(calls: Sequence[Call]) -> bool:
     """Return whether the lines distinguish the calls. Go writes a whole array on one line."""
+    if calls and isinstance(calls[0].line, FileLine):
+        return len({str(call.line) for call in calls}) == len(calls)
     return len(calls) < 2 or calls[0].line != calls[-1].line

@@ -24,6 +24,7 @@ from fencepost.histories.foreign.context import CHECK_ANSWERS, IGNORE_ANSWERS
 from fencepost.histories.foreign.names import NameMapping
 from fencepost.histories.foreign.recordings import RecordedHistory
 from fencepost.histories.interpretation.negative_answers import OPTION as ANSWERS_OPTION
+from fencepost.histories.text.plurals import count
 
 _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20})\s*")
 
@@ -32,7 +33,7 @@ _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20
 class CheckRequest:
     """A history, and how to check it.
 
-    source: a path, "-" for standard input, or a recording.
+    source: a path, a tuple of several files, "-" for standard input, or a recording.
     format: a format's name, or None to detect it.
     model: the name of a built-in model; empty if `own` has the user's.
     per_key: True if values are [key value] where there is no key field. False checks all keys as one object. None uses
@@ -47,7 +48,7 @@ class CheckRequest:
     own_reader: the reader for `own`, once the history has shown its functions and errors.
     """
 
-    source: Path | str | RecordedHistory
+    source: Path | str | tuple[Path, ...] | RecordedHistory
     model: str
     format: str | None = None
     per_key: bool | None = None
@@ -73,7 +74,14 @@ class CheckRequest:
         """The history's name in messages."""
         if isinstance(self.source, RecordedHistory):
             return f"the recording of {self.source.system or 'a system'}"
+        if isinstance(self.source, tuple):
+            return f"{self.source[0]} and {count(len(self.source) - 1, 'more file')}"
         return "standard input" if str(self.source) == "-" else str(self.source)
+
+    @property
+    def name_before_line(self) -> str:
+        """The name that goes before a line's number; nothing for several files, whose lines name their own."""
+        return "" if isinstance(self.source, tuple) else self.name
 
 
 def without_answers_option(request: CheckRequest) -> tuple[CheckRequest, str | None]:

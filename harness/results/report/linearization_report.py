@@ -21,6 +21,7 @@ from fencepost.harness.results.report.nemesis_spans import fault_spans
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.runtime.budget import WallBudget
 from fencepost.histories.event import INFO, OK
+from fencepost.histories.foreign.operations import FileLine
 from fencepost.histories.pairing import Call
 from fencepost.histories.text.notation import literal
 from fencepost.histories.text.plurals import count
@@ -44,7 +45,7 @@ class Row(NamedTuple):
     invocation_index: int
     completion_index: int | None
     error: str | None
-    line: int
+    line: int | str
 
 
 class _Order(NamedTuple):
@@ -241,7 +242,7 @@ class _KeyWriter:
             invocation_index=call.index,
             completion_index=call.completion_index,
             error=None if call.error is None else _clipped(literal(call.error)),
-            line=call.line,
+            line=str(call.line) if isinstance(call.line, FileLine) else call.line,
         )
 
 

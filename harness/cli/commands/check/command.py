@@ -32,7 +32,7 @@ _MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
 
 
 class CheckOptions(VerdictOptions):
-    history: Path | None = None
+    history: tuple[Path, ...]
     model: str | None = None
     models: bool
     level: tuple[str, ...]
@@ -54,7 +54,7 @@ class CheckOptions(VerdictOptions):
     cls=GroupedCommand,
     first=("model", "models", "initial"),
 )
-@click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
+@click.argument("history", metavar="[RUN_DIR|HISTORY...|-]", type=FileOrName(completion.run_directories), nargs=-1)
 @shared.STORE_OF_RUN
 @Option(
     "--model",
@@ -89,6 +89,7 @@ def check(options: CheckOptions) -> int:
     fencepost check history.edn --model cas-register --initial 0
     fencepost check history.edn --model list-append --level serializable
     fencepost check history.edn --model account.py:Account --report why.html
+    fencepost check client-*.json --model kv
     zcat history.jsonl.gz | fencepost check - --model kv --time-limit 5m
 
     Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
@@ -105,16 +106,18 @@ def check(options: CheckOptions) -> int:
 
         check_report(options.report, "--report")
     if options.model is not None:
-        if options.history is None:
+        if not options.history:
             raise InputError("--model: name the history to check: a file, a run directory, or - for standard input")
         if options.no_excuses:
             raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
-        with memory_error_as_input_error(options.history):
+        with memory_error_as_input_error(options.history[0]):
             return _check_against_model(
                 options.history, options.model, replace(options, explain=options.explain or options.verbose)
             )
     refuse(vars(options).keys() - {"history", "report", *vars(VerdictOptions())}, "use it with --model")
-    return _recheck(chosen_run(options.history, options.store), options)
+    if options.history[1:]:
+        raise InputError("several files are one history only with --model; check stored runs one at a time")
+    return _recheck(chosen_run(next(iter(options.history), None), options.store), options)
 
 
 def _recheck(history: Path, options: CheckOptions) -> int:
@@ -150,7 +153,7 @@ def _recheck(history: Path, options: CheckOptions) -> int:
     return EXIT_CODES[report.verdict]
 
 
-def _check_against_model(history: Path, model: str, options: CheckOptions) -> int:
+def _check_against_model(history: tuple[Path, ...], model: str, options: CheckOptions) -> int:
     from fencepost.harness.cli.commands.check import output as check_output
     from fencepost.harness.results import history_check
     from fencepost.harness.results.checking.outcome import NO_ENGINE
@@ -188,7 +191,7 @@ def _check_against_model(history: Path, model: str, options: CheckOptions) -> in
     if options.report is not None and summary.engine != NO_ENGINE and not options.as_json:
         say(f"report   {options.report}")
     if options.junit is not None:
-        _write_junit(options.junit, history, result)
+        _write_junit(options.junit, " ".join(map(str, history)), result)
     return EXIT_CODES[result.verdict]
 
 
@@ -199,13 +202,13 @@ def _remove_junit(junit: Path | None) -> None:
         remove_junit(junit)
 
 
-def _write_junit(junit: Path, history: Path, result: "HistoryResult") -> None:
+def _write_junit(junit: Path, history: str, result: "HistoryResult") -> None:
     from fencepost.harness.results.history_check import summary_of
     from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 
     summary = summary_of(result)
     lines = (*(summary.words.splitlines() or result.evidence.gaps), *summary.notes, f"replay: {typed_command()}")
-    case = JunitCase(str(history), result.verdict, lines[0], lines, summary.elapsed_s, tuple(summary.notes))
+    case = JunitCase(history, result.verdict, lines[0], lines, summary.elapsed_s, tuple(summary.notes))
     write_junit(junit, "check", lambda: [case])
 
 
