@@ -112,6 +112,8 @@ class Header(_TypedObject):
     #: The same for their answers that differed from Kafka's, for the methods that can be compared. None in earlier
     #: releases.
     different_answers: Mapping[str, int] | None = None
+    #: Those of these methods that are not among the public decisions.
+    private_overrides: Sequence[str] = ()
     #: The changes without a different answer, without each of which the run has another history.
     history_changed_by: Sequence[str] = ()
     #: [kind, message] of each reason against VALID that extra runs with the plugins have found.

@@ -4,8 +4,8 @@ A checker starts a clock when something becomes due, and stops it when that has 
 faults postpone: a clock counts only from when the nodes that it needs are healthy. Example: the limit is 2 s, the clock
 starts at 5 s, and a needed node is paused from 6 s to 9 s. The deadline is 11 s.
 
-Each clock is one check of its rule. The check is skipped if a fault has postponed the deadline or the clock is exempt,
-unless the clock then misses its deadline after all. So the checks are counted at the end of the history.
+Each clock is one check of its rule. The check is skipped if a fault has postponed the deadline, no node could have met
+it or the clock is exempt, unless it then misses its deadline after all. So the checks are counted at the end.
 
 The rules that begin with "After the faults" share one clock: it starts at the heal, and ends with the recovery period.
 """
@@ -20,7 +20,7 @@ from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import NO_CAUSE, POSTPONED, Cause, Reason
+from fencepost.checkers.policy.causes import NO_CANDIDATE, NO_CAUSE, POSTPONED, Cause, Reason
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
@@ -214,7 +214,7 @@ class DeadlineChecker(BaseChecker):
                 self._next_us = min(self._next_us, due_us)
 
     def _due_us(self, deadline: Deadline, clock: Clock, now_us: int) -> int:
-        """Return the deadline of a clock that has used up its time. Skip the clock if a fault has postponed it."""
+        """Return the deadline of a clock that has used up its time. Skip the clock unless that has passed."""
         ready_since = self.state.faults.ready_since
         start_us = clock.start.time_us
         if (reason := self.exemption(clock)) is not None:
@@ -223,8 +223,8 @@ class DeadlineChecker(BaseChecker):
         # A `Needs` lists nodes, and `ready_since` is the time from which no fault affects them. The best one counts.
         starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
         due_us = min(starts_us, default=FOREVER_US) + deadline.within_us
-        if starts_us and now_us <= due_us:
-            self.skip_clock(deadline, clock, POSTPONED)
+        if now_us <= due_us:
+            self.skip_clock(deadline, clock, POSTPONED if starts_us else NO_CANDIDATE)
         return due_us
 
     def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:

@@ -159,6 +159,11 @@ POSTPONED = Reason(
     "faults postponed the deadline",
     "A fault on a node that the rule needs has postponed its time limit.",
 )
+NO_CANDIDATE = Reason(
+    "no-candidate",
+    "no node could have met the deadline",
+    "The time limit had nothing to wait for: no controller was active, or no replica could do the repair.",
+)
 TIGHT_TIMING = Reason(
     "tight-timing",
     "a timeout was too short",
@@ -234,6 +239,7 @@ REASONS = (
     MOVED_CLOCK,
     RESUMED_EPOCH,
     POSTPONED,
+    NO_CANDIDATE,
     TIGHT_TIMING,
     SLOW,
     NOT_YET_DUE,
@@ -255,7 +261,16 @@ REASONS = (
 
 
 #: These explain why something did not happen in time. Nothing was lost, but recovery was not checked there.
-OF_UNAVAILABILITY = (MAJORITY_LOST, NODE_MISSING, UNREGISTERED, BUSY_APPLICATION, POSTPONED, TIGHT_TIMING, NOT_YET_DUE)
+OF_UNAVAILABILITY = (
+    MAJORITY_LOST,
+    NODE_MISSING,
+    UNREGISTERED,
+    BUSY_APPLICATION,
+    POSTPONED,
+    NO_CANDIDATE,
+    TIGHT_TIMING,
+    NOT_YET_DUE,
+)
 #: These waive a claim or a part of it, and never explain a finding.
 WAIVERS = (NO_FINAL_READ, AFTER_FINAL_READ, ALLOWED, NOTHING_TO_COMPARE)
 

@@ -26,6 +26,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.checkers.state.admin_requests import AdminRequests
+from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
@@ -74,8 +75,9 @@ class Ledger(ReplicaState):
         policy: Policy,
         voters_can_change: bool,
         requests: AdminRequests,
+        events: EventIndex,
     ) -> None:
-        super().__init__(header, view, voters_can_change, requests)
+        super().__init__(header, view, voters_can_change, requests, events)
         self._settings = settings
         self._policy = policy
         self.losses: list[RecordLoss] = []
@@ -240,7 +242,8 @@ class Ledger(ReplicaState):
 
     @handles()
     def _produce_answered(self, event: ev.ProduceAnswered) -> None:
-        if event.error is not None or event.acks != ev.ACKS_ALL:
+        # A real client's retry has another name than the batch in the log.
+        if event.error is not None or event.acks != ev.ACKS_ALL or event.duplicate:
             return
         (partition, log), epoch = self._replica(event), event.leader_epoch
         base, records = event.base_offset, event.records
@@ -274,7 +277,7 @@ class Ledger(ReplicaState):
         """Record that a client got an acknowledgement for these records, starting at offset `base`."""
         places = self.written(event.key or "", records[0])
         if not places:
-            # No replica wrote it. A leader took it for a duplicate, so there is no `produce-answered` either.
+            # No replica wrote it. A leader took it for a duplicate.
             if event.key in self.named:
                 self._acknowledge(self.named[event.key], base, records, epoch, event)
             return

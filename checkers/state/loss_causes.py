@@ -20,9 +20,9 @@ before.
 *Fork.* The record is at an offset at which the replicas may differ, or the leader has it after such an offset (`Fork`).
 
 *Unclean election.* The leader was neither in the ISR nor an eligible leader replica. Its log ends before the record, or
-has a leftover of an older epoch there. The loss is expected if an administrator requested the election.
-Example: the ISR is {1} and broker 1
-is dead. `kafka-leader-election --election-type unclean` elects broker 2, which never had "p1-7". A request
+has a leftover of an older epoch there. The loss is expected if an administrator requested the election, and no clean
+candidate was left. Example: the ISR is {1} and broker 1 is dead.
+`kafka-leader-election --election-type unclean` elects broker 2, which never had "p1-7". A request
 without a response may arrive at any later time. Each of its attempts explains one election of its partition.
 
 *Last known leader.* Eligible leader replicas are on. The ISR was empty before the election. The eligible replicas were
@@ -39,6 +39,7 @@ the replica to the ISR again. See `bounced_brokers`.
 *Last replica standing.* Eligible leader replicas are off, and min.insync.replicas is at least 2. The leader lost this
 record in a disk fault while it was in the ISR, and it was the only member when it registered again. This does not cover
 a replica that lost the record outside the ISR (KIP-903), or that stayed in an ISR with other members (KAFKA-18106).
+Nor does it cover an ISR from which the leader had removed a follower that did not lag.
 
 Topic deletions are checked at the end of the history, in `committed_records`.
 """
@@ -51,6 +52,7 @@ from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.late_effects import LateEffects
 from fencepost.checkers.state.metadata_view import Election, MetadataView
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
+from fencepost.checkers.state.preconditions import Preconditions
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -69,7 +71,10 @@ class LossCauses:
     that show it, and the setting that permits it.
     """
 
-    def __init__(self, view: MetadataView, requests: AdminRequests, choices: Choices, voters: int) -> None:
+    def __init__(
+        self, view: MetadataView, requests: AdminRequests, choices: Choices, voters: int, preconditions: Preconditions
+    ) -> None:
+        self._preconditions = preconditions
         self._choices = choices
         self._view = view
         self._requests = requests
@@ -129,6 +134,10 @@ class LossCauses:
         # Only an election after the last leader that still had the record can have lost it.
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
+        if election is not None and (clean := self._preconditions.passed_over(partition.name, election)):
+            return Cause(
+                None, f"The election was unclean, although broker {clean[0]} was a clean candidate", (election.event,)
+            )
         if election is not None and self._is_allowed_by_setting(partition, start, entry, election):
             assert election.before is not None
             why = f"A replica outside the ISR {list(election.before.isr)} won the election"
@@ -261,6 +270,10 @@ class LossCauses:
             return Cause(None, f"{lost}. {why}", events)
         if self._view.eligible_since >= 0 and not self._choices.has("", "eligible.leader.replicas.version", "0"):
             return Cause(None, f"{lost}. Eligible leader replicas were off, although nobody had requested that", events)
+        if removal := self._preconditions.wrong_removal(partition.key, partition.topic_id, fault.event):
+            member, proposal = removal
+            why = f"It was the last member of the ISR only because broker {member} was removed, which did not lag"
+            return Cause(None, f"{lost}. {why}", (proposal.index, *events))
         why = "as the last member of the ISR (eligible leader replicas are off)"
         return Cause(causes.LAST_REPLICA, f"{lost}, {why}", events)
 

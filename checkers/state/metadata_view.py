@@ -100,6 +100,7 @@ class Election(NamedTuple):
     """A committed change of a partition's leader epoch; `before` is None for a new partition.
 
     proposed: the brokers that the old leader had proposed for the ISR, in the partition epoch of `before`.
+    usable: for an unclean election, the clean candidates that are still replicas and usable after its batch.
     """
 
     offset: int
@@ -108,6 +109,7 @@ class Election(NamedTuple):
     before: PartitionMetadata | None
     after: PartitionMetadata
     proposed: frozenset[int] = frozenset()
+    usable: tuple[int, ...] = ()
 
     @property
     def is_unclean(self) -> bool:
@@ -237,6 +239,8 @@ class MetadataView(EventRouter):
         self._replica_counts: dict[str, list[tuple[int, int]]] = {}
         #: (partition, partition epoch) -> the brokers that its leader has proposed for the ISR
         self._proposed: dict[tuple[str, int], frozenset[int]] = {}
+        #: broker -> its replicas that are committed as offline
+        self._offline: dict[int, set[str]] = {}
         #: Whether the replicas of some partition have changed.
         self.has_reassigned = False
 
@@ -249,6 +253,11 @@ class MetadataView(EventRouter):
     def is_unfenced(self, broker: int) -> bool:
         """Whether the broker is registered and not fenced."""
         return broker in self.brokers and not self.brokers[broker].fenced
+
+    def is_usable(self, broker: int, partition: str) -> bool:
+        """Whether the broker may be in an ISR, and its replica of this partition is not in a failed log directory."""
+        is_eligible = broker in self.brokers and self.brokers[broker].eligible
+        return is_eligible and partition not in self._offline.get(broker, ())
 
     def name_of(self, topic_id: str) -> str:
         """Return the name of a topic that was created."""
@@ -347,6 +356,18 @@ class MetadataView(EventRouter):
             if self._apply(offset, kind, fields, event, changes):
                 applied.add(kind)
         self.changes = changes if applied else None
+        for change in changes.partitions:
+            self._note_candidates(change)
+
+    def _note_candidates(self, change: PartitionChange) -> None:
+        before, after = change.before, change.after
+        # A larger step may hide changes of the ISR.
+        if before is None or after is None or after.partition_epoch != before.partition_epoch + 1:
+            return
+        election = self.elections.get((change.partition, after.leader_epoch))
+        if election is not None and election.after is after and election.is_unclean:
+            usable = [one for one in after.replicas if before.may_elect(one) and self.is_usable(one, change.partition)]
+            self.elections[change.partition, after.leader_epoch] = election._replace(usable=tuple(usable))
 
     def _apply(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> bool:
         """Apply one record. Return False if the view does not use records of this kind."""
@@ -369,6 +390,10 @@ class MetadataView(EventRouter):
                 ):
                     self.eligible_since = event.index
                 self._properties = {**self._properties, "eligible.leader.replicas.enable": str(fields["level"] > 0)}
+                return False
+            case "OfflineReplicasRecord":
+                known = [(topic_id, index) for topic_id, index in fields["replicas"] if topic_id in self._topic_names]
+                self._offline[fields["broker_id"]] = {identity(f"{self.name_of(one)}-{at}", one) for one, at in known}
                 return False
             case "ZkMigrationStateRecord":
                 self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
@@ -422,6 +447,8 @@ class MetadataView(EventRouter):
         if kind == "RegisterBrokerRecord":
             self.registered.setdefault(event.index, []).append(broker)
             self._known_brokers[broker] = None
+            if fields["fenced"]:
+                self._offline.pop(broker, None)
             self.unregistered.pop(broker, None)
             after = Registration(
                 fields["broker_epoch"],

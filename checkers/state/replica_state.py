@@ -19,9 +19,11 @@ from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
 from fencepost.checkers.state.choices import Choices
+from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.loss_causes import LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger, RemoteCopy
+from fencepost.checkers.state.preconditions import Preconditions
 from fencepost.checkers.state.replica_logs import NOTHING_DURABLE, DiskFault, LogEntry, ReplicaLog
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -43,7 +45,12 @@ class ReplicaState(EventRouter):
     """
 
     def __init__(
-        self, header: Header, view: MetadataView, voters_can_change: bool, requests: AdminRequests | None = None
+        self,
+        header: Header,
+        view: MetadataView,
+        voters_can_change: bool,
+        requests: AdminRequests | None = None,
+        events: EventIndex | None = None,
     ) -> None:
         voters = len(header.voters or header.controllers)
         #: If so, a voter whose disk was replaced no longer votes.
@@ -51,7 +58,8 @@ class ReplicaState(EventRouter):
         self.view = view
         self.requests = requests or AdminRequests(header, view)
         self.choices = Choices(header)
-        self.causes = LossCauses(self.view, self.requests, self.choices, voters)
+        self.preconditions = Preconditions(header, events or EventIndex(), view)
+        self.causes = LossCauses(self.view, self.requests, self.choices, voters, self.preconditions)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
         self._by_key: dict[tuple[str, str], PartitionLedger] = {}

@@ -75,7 +75,9 @@ class SharedState:
         self.voters = VoterSets(header)
         self.settings = BrokerSettings(header, self.metadata)
         self.requests = AdminRequests(header, self.metadata, self.may_keep_mark)
-        self.ledger = Ledger(header, self.metadata, self.settings, policy, self.voters.can_change, self.requests)
+        self.ledger = Ledger(
+            header, self.metadata, self.settings, policy, self.voters.can_change, self.requests, self.timeline
+        )
         self.choices = self.ledger.choices
         self.faults = FaultWindows(self.voters, header.servers if header.steps else ())
         self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)

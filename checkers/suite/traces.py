@@ -138,7 +138,7 @@ _OF_WITNESSES = (
 )
 #: What servers record when they serve a client, and what the client records when it is served.
 _OF_CLIENTS = (
-    # A leader that recognises the retry of an idempotent batch acknowledges it without an event.
+    # Earlier releases have no event for the acknowledgement of an idempotent batch's retry.
     Trace(ev.Produce, (ev.ProduceAnswered,), lambda produce: produce.acks == ev.ACKS_ALL and not produce.idempotent),
     Trace(ev.CommitOffsets, (ev.OffsetCommitAccepted,), lambda commit: commit.offsets),
     Trace(ev.GroupRequest, (ev.GroupHeartbeats,), lambda request: request.api == "heartbeat"),

@@ -37,7 +37,7 @@ _HEADER = """\
   and `different_answers` those that differed from Kafka. `history_changed_by` has the other changes that made a
   difference, and `plugin_gaps` what the extra runs have found against VALID.
   `plugin_faults` has the positions of their faults' parts. With `is_one_of_many`, another run may test these.
-  `waived_rules` are those that the changes break on purpose.
+  `waived_rules` are those that the changes break on purpose, and `private_overrides` their methods that are not public.
 - `user_rules`: the `name`, `statement`, `file` and `digest` of each rule of the user, as in the spec.
 - `application`: the `pipelines`, `allow` and `gaps` of `fencepost exec`.
 - `observations`: those that can occur. A checker applies only if its inputs are among them.

@@ -118,10 +118,11 @@ def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
 def _exceptions(allowances: tuple[Allowance, ...]) -> str:
     """Return a list of the errors that NoFalseRefusal allows, each with its operations and its condition."""
     items = []
-    for errors, applies, operations in allowances:
+    for errors, applies, operations, may_last in allowances:
         names = [f"`{f}`" for f, kind in OPERATIONS.items() if issubclass(kind, operations)]
         only = "" if operations is KafkaOperation else f" for {', '.join(names)}"
-        items.append(f"- {applies.__doc__} ({', '.join(errors)}{only})")
+        lasting = "; this may last" if may_last else ""
+        items.append(f"- {applies.__doc__} ({', '.join(errors)}{only}{lasting})")
     return "\n".join(items)
 
 

@@ -264,9 +264,16 @@ class IsrEvent(ReplicaEvent):
 
 
 class IsrProposed(IsrEvent, f="isr-proposed"):
-    """A leader proposed an ISR."""
+    """A leader proposed an ISR.
+
+    `removed` has [member, time] for each member that it leaves out. The time is how long ago that last caught up, by
+    the fetches that the leader has processed and by the leader's wall clock. It is 0 if the member's last fetch is at
+    the end of the log, and null if it has never caught up. `max_lag_us` is the broker's replica.lag.time.max.ms.
+    """
 
     broker_epochs: Sequence[int | None] | None = None
+    removed: Sequence[tuple[int, int | None]] = ()
+    max_lag_us: int = SOME
 
 
 class IsrChanged(IsrEvent, f="isr-changed"):
@@ -322,10 +329,11 @@ class RequestFenced(CheckedRequest, f="request-fenced"):
 
 
 class ProduceAnswered(RecordsEvent, f="produce-answered"):
-    """A broker acknowledged acks=all."""
+    """A broker acknowledged acks=all. With `duplicate`, it took the request for a retry, and appended nothing."""
 
     end_offset: int
     acks: int = ACKS_ALL
+    duplicate: bool = False
 
 
 class Authorised(KeyedObservation, f="authorised", section=Section.BROKERS, key="type:name"):

@@ -40,7 +40,7 @@ class NodeResumed(Observation, f="node-resumed", section=Section.PROCESSES):
 
 
 class ChangeDecided(Observation, f="change-decided", section=Section.PROCESSES, key="partition or group"):
-    """A plugin's change gave another answer than Kafka's method, in the same state. No rule reads it.
+    """A plugin's change gave another answer than Kafka's method, in the same state.
 
     `method` is "Class.method", and `line` its place, such as "change.py:5". `answer`, `kafka` and those `arguments`
     that are numbers or names are texts.
@@ -51,6 +51,11 @@ class ChangeDecided(Observation, f="change-decided", section=Section.PROCESSES, 
     arguments: Sequence[str]
     answer: str
     kafka: str
+
+    @property
+    def decision(self) -> str:
+        """The name of the method, without its class."""
+        return self.method.partition(".")[2]
 
 
 class RequestUnanswered(Observation, f="request-unanswered", section=Section.PROCESSES):

@@ -117,6 +117,7 @@ class FollowerFetches:
         for part in parked.request.partitions:
             partition = partitions.get(part.name)
             if partition is not None and (follower := partition.followers.get(part.replica_id)) is not None:
+                partition.witness.lags.note_idle_fetches(part.replica_id, wall_us)
                 if wall_us > follower.last_fetch_us:
                     follower.last_fetch_us = wall_us
                 if wall_us > follower.last_caught_up_us:
@@ -155,6 +156,7 @@ class FollowerFetches:
                 answer = partition.fetch(part, count)
             elif part.fetch_offset == partition.log.end_offset:
                 if count:  # all that `note_fetch` would change
+                    partition.witness.lags.note_fetch(replica_id, part.fetch_offset, part.fetch_offset, now_us)
                     follower.last_fetch_us = now_us
                     if now_us > follower.last_caught_up_us:
                         follower.last_caught_up_us = now_us

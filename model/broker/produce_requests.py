@@ -89,7 +89,7 @@ class ProduceRequests:
                 None if original else batch,
                 stored.end_offset,
                 request.timeout_us,
-                self._answer if original else partition.witness.acknowledging(batch, self._answer),
+                self._answer,
                 reply,
                 request,
                 stored.base_offset,

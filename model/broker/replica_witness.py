@@ -2,18 +2,27 @@
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from itertools import repeat
 from typing import Any
 
 from fencepost.model.broker.controller_channel import RequestChannel
+from fencepost.model.broker.lag_witness import LagWitness
 from fencepost.model.kernel.boundary import StateWitness
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import PartitionRegistration
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
-from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.protocol.data import FetchRequest, FetchResponse, ProduceRequest, ProduceResponse
 from fencepost.model.protocol.records import Record, RecordBatch
 
 LEADER = "leader"
 FOLLOWER = "follower"
+#: With these results a leader has accepted the position of a fetch. The errors come from reading the log afterwards.
+_ACCEPTED = (None, errors.CORRUPT_MESSAGE, errors.OFFSET_MOVED_TO_TIERED_STORAGE)
+
+
+class LatestReplicas(dict[tuple[int, str, int], "ReplicaWitness"]):
+    """By broker, topic and partition, the witness of the newest replica. That may have been stopped."""
 
 
 class ReplicaWitness(StateWitness):
@@ -33,6 +42,10 @@ class ReplicaWitness(StateWitness):
         #: A follower's batches that are not recorded yet, and the log's end before them.
         self._fetched: list[RecordBatch] = []
         self._fetched_from = 0
+        self.lags = LagWitness()
+        #: The first record of each idempotent batch that it has appended as the leader, until the response.
+        self._unanswered: set[str] = set()
+        node.simulation.shared(LatestReplicas)[node.node_id, partition.topic, partition.index] = self
         partition.fetch = self._fetch
         partition.become_follower = self._become_follower
 
@@ -62,8 +75,10 @@ class ReplicaWitness(StateWitness):
         role, isr = (partition.role, partition.leader_epoch), (partition.isr, partition.partition_epoch)
         if role != self._role:
             self._role, self._isr, self._pending = role, isr, None
+            self.lags = LagWitness(partition.isr, self._node.wall_us)
             self._record_role()
         if partition.role == LEADER and (isr != self._isr or partition.pending is not self._pending):
+            self.lags.keep_only((*partition.replicas, *partition.isr))
             self._isr, self._pending = isr, partition.pending
             self._record_state("isr-changed", isr=list(partition.isr), maximal_isr=self._maximal_isr(), why=self._why)
         if self._fetched:
@@ -114,7 +129,10 @@ class ReplicaWitness(StateWitness):
     def _fetch(self, request: FetchRequest, count: bool = True) -> FetchResponse:
         """Run `Partition.fetch`. Record it if that accepts another leader epoch, or counts an old broker epoch."""
         partition, sender = self._partition, request.replica_id
+        end_offset = partition.log.end_offset
         response: FetchResponse = type(partition).fetch(partition, request, count)
+        if count and response.diverging is None and response.error in _ACCEPTED:
+            self.lags.note_fetch(sender, request.fetch_offset, end_offset, self._node.wall_us)
         if response.error is None:
             if request.current_leader_epoch not in (partition._leader_epoch, -1):
                 self._record_accepted(
@@ -148,6 +166,7 @@ class ReplicaWitness(StateWitness):
             "isr": isr,
             "maximal_isr": self._maximal_isr(),
             "broker_epochs": [epoch for _, epoch in request.new_isr],
+            **self._removals(isr),
         }
         self._node.observe(
             "isr-proposed",
@@ -156,6 +175,18 @@ class ReplicaWitness(StateWitness):
             leader_epoch=request.leader_epoch,
             partition_epoch=request.partition_epoch,
         )
+
+    def _removals(self, proposed: list[int]) -> dict[str, Any]:
+        partition, node = self._partition, self._node
+        removed = [
+            [
+                member,
+                0 if member == node.node_id else self.lags.behind_us(member, partition.log.end_offset, node.wall_us),
+            ]
+            for member in partition.isr
+            if member not in proposed
+        ]
+        return {"removed": removed, "max_lag_us": partition._config.replica_lag_time_max_us} if removed else {}
 
     def deliver_answer(
         self, response: AlterPartitionResponse | None, handler: Callable[..., None], *context: Any
@@ -166,21 +197,30 @@ class ReplicaWitness(StateWitness):
         self.catch_up()
         self._why = "metadata"
 
+    def record_response(self, request: ProduceRequest, response: ProduceResponse) -> None:
+        """Record a success that leaves for a producer with acks=all."""
+        names = _sent_names(request)
+        if request.base_sequence >= 0:
+            if (first := names["records"][0]) in self._unanswered:
+                self._unanswered.remove(first)
+            else:
+                names["duplicate"] = True
+        if response.error is None:
+            end_offset = response.base_offset + names.get("count", len(request.values))
+            self._record_answer(response.base_offset, end_offset, names)
+
     def acknowledging(self, batch: RecordBatch, answer: Callable[..., None]) -> Callable[..., None]:
-        """Wrap the callback that answers a write with acks=all, so that a success is recorded."""
+        """Wrap the callback that answers a coordinator's own write, so that a success is recorded."""
         return partial(self._acknowledge, batch, answer)
 
     def _acknowledge(self, batch: RecordBatch, answer: Callable[..., None], error: str | None, *context: Any) -> None:
         if error is None:
-            value = {
-                "topic_id": self._topic_id,
-                "base_offset": batch.base_offset,
-                "acks": -1,
-                "end_offset": batch.end_offset,
-                **record_names(batch),
-            }
-            self._node.observe("produce-answered", self._name, value, leader_epoch=self._partition.leader_epoch)
+            self._record_answer(batch.base_offset, batch.end_offset, record_names(batch))
         answer(error, *context)
+
+    def _record_answer(self, base_offset: int, end_offset: int, names: dict[str, Any]) -> None:
+        value = {"topic_id": self._topic_id, "base_offset": base_offset, "acks": -1, "end_offset": end_offset, **names}
+        self._node.observe("produce-answered", self._name, value, leader_epoch=self._partition.leader_epoch)
 
     # --- the log ----------------------------------------------------------------------------------------------------
 
@@ -247,8 +287,10 @@ class ReplicaWitness(StateWitness):
         value = {"topic_id": self._topic_id, "base_offset": batch.base_offset, **record_names(batch), "role": LEADER}
         if batch.producer_id >= 0:
             value["producer"] = [batch.producer_id, batch.producer_epoch, batch.base_sequence]
-            if batch.base_sequence >= 0 and batch.producer_epoch < (own := log.producers.epoch(batch.producer_id)):
-                self._record_accepted("Produce", -1, "producer_epoch", batch.producer_epoch, own)
+            if batch.base_sequence >= 0:
+                self._unanswered.add(value["records"][0])
+                if batch.producer_epoch < (own := log.producers.epoch(batch.producer_id)):
+                    self._record_accepted("Produce", -1, "producer_epoch", batch.producer_epoch, own)
         if batch.marker is not None:
             value["marker"] = [batch.marker.outcome, batch.marker.coordinator_epoch]
         elif batch.is_transactional:
@@ -319,9 +361,18 @@ def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:
 
 def record_id(record: Record) -> str:
     """A record's name in the history: the client's value, or key and value for internal topics."""
-    if record.key is None:
-        return str(record.value)
-    return f"{record.key!s}={record.value!s}"
+    return _name(record.key, record.value)
+
+
+def _name(key: object, value: object) -> str:
+    return str(value) if key is None else f"{key!s}={value!s}"
+
+
+def _sent_names(request: ProduceRequest) -> dict[str, Any]:
+    """Like `record_names`, for the records of a request."""
+    if request.payload is not None:
+        return {"records": [request.payload.name], "count": request.payload.record_count}
+    return {"records": list(map(_name, request.keys or repeat(None), request.values))}
 
 
 def record_names(batch: RecordBatch) -> dict[str, Any]:

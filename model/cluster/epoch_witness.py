@@ -144,7 +144,7 @@ class EpochWitness:
     def _stale_epochs(self, node: int, message: Any) -> list[_Stale]:
         newest = self._adopted(node)
         stale = []
-        for scope, epoch, topic_id in AUTHORITIES[type(message)](message):
+        for scope, epoch, topic_id in AUTHORITIES[type(message)]((message,)):
             seen = newest.get(scope)
             if seen is not None and seen.epoch > epoch >= 0 and topic_id in (None, seen.topic_id):
                 stale.append(_Stale(scope, epoch, seen))

@@ -1,14 +1,23 @@
-"""The epochs that servers' messages and fetches carry, and which responses accept them. `epoch_witness` uses this.
+"""The epochs that messages carry, and which responses accept them. `epoch_witness` uses this.
 
 A *scope* says which epoch is meant: the quorum's, the controller's, one broker's, or one partition's leader epoch. An
-*authority* is one epoch of a message, with its scope.
+*authority* is one epoch of a message, with its scope. The types of a message's fields say which it has
+(`protocol.epochs`), and it has those of its parts too.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cache
+from importlib import import_module
+from inspect import get_annotations
+from itertools import chain
+from operator import attrgetter, itemgetter
+from pkgutil import iter_modules
+from typing import Annotated, Any, get_args, get_origin
 
 from fencepost.histories.seen_epochs import CONTROLLER, FENCING_ERRORS, QUORUM, EpochKind, FencedEpoch, Scope, SeenEpoch
-from fencepost.model.protocol import controller, data, errors, raft, zk_controller
+from fencepost.model import protocol
+from fencepost.model.protocol import data, errors, raft, zk_controller
+from fencepost.model.protocol.epochs import Fences
 
 #: An epoch of a message: its scope, its value, and the id of the topic if the message has one.
 Authority = tuple[Scope, int, str | None]
@@ -18,67 +27,72 @@ ControlRequest = (
 _LEADER = EpochKind.LEADER
 
 
-def _of_quorum(field: str) -> Callable[[Any], Sequence[Authority]]:
-    return lambda message: ((QUORUM, getattr(message, field), None),)
+#: Returns the authorities of several values of one type.
+_Reader = Callable[[Iterable[Any]], list[Authority]]
 
 
-def _of_sender(request: Any) -> Sequence[Authority]:
-    return (((EpochKind.BROKER, str(request.broker_id)), request.broker_epoch, None),)
-
-
-def _of_controller(request: ControlRequest) -> list[Authority]:
-    """Return the controller epoch of a control request, and the broker epoch that it has for its receiver.
-
-    The second is left out for a KRaft controller, which knows the broker by another epoch than ZooKeeper does.
-    """
-    epochs: list[Authority] = [(CONTROLLER, request.controller_epoch, None)]
-    if not request.is_kraft_controller:
-        epochs.append(((EpochKind.BROKER, ""), request.broker_epoch, None))
-    return epochs
-
-
-def _of_roles(request: zk_controller.LeaderAndIsrRequest | zk_controller.StopReplicaRequest) -> Sequence[Authority]:
-    return _of_controller(request) + [
-        ((_LEADER, f"{state.topic}-{state.partition}"), state.leader_epoch, getattr(state, "topic_id", None))
-        for state in request.partitions
+def protocol_types() -> list[type]:
+    """Return the classes of all messages, and of their parts."""
+    modules = [import_module(f"{protocol.__name__}.{one.name}") for one in iter_modules(protocol.__path__)]
+    return [
+        kind
+        for module in modules
+        for kind in vars(module).values()
+        if isinstance(kind, type) and kind.__module__ == module.__name__
     ]
 
 
-def _of_fetch(request: data.FollowerFetchRequest) -> Sequence[Authority]:
-    return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part in request.partitions]
+def field_types(kind: type) -> dict[str, Any]:
+    """Return the declared type of each field of a class, also of the inherited ones."""
+    return {name: hint for base in reversed(kind.__mro__) for name, hint in get_annotations(base).items()}
 
 
-def _of_consumer(request: data.FetchRequest) -> Sequence[Authority]:
-    return (((_LEADER, request.name), request.current_leader_epoch, request.topic_id),)
+@cache
+def _reader(hint: Any) -> _Reader | None:
+    """Return the reader for a message, a part of one, or a tuple of parts. None if that has no authority."""
+    readers: list[_Reader] = []
+    if get_origin(hint) is tuple and get_args(hint)[-1] is ...:
+        each = _reader(get_args(hint)[0])
+        return each and (lambda values: each(chain.from_iterable(values)))
+    if get_origin(hint) is tuple:
+        parts = enumerate(map(_reader, get_args(hint)))
+        readers = [_of_part(itemgetter(position), part) for position, part in parts if part]
+    elif isinstance(hint, type) and hint.__module__.startswith(protocol.__name__):
+        for name, declared in field_types(hint).items():
+            if get_origin(declared) is Annotated and isinstance(use := get_args(declared)[1], Fences):
+                readers.append(_of_field(hint, name, use))
+            elif part := _reader(declared):
+                readers.append(_of_part(attrgetter(name), part))
+    elif get_origin(hint) is not Annotated and any(map(_reader, get_args(hint))):
+        raise TypeError(f"the epochs in {hint} cannot be read; put the parts of a message into a tuple")
+    if len(readers) < 2:
+        return readers[0] if readers else None
+    return lambda values: [one for value in values for read in readers for one in read((value,))]
 
 
-def _of_fetched(response: data.FollowerFetchResponse) -> Sequence[Authority]:
-    return [((_LEADER, part.name), part.current_leader_epoch, part.topic_id) for part, _ in response.partitions]
+def _of_part(get: Callable[[Any], Any], read: _Reader) -> _Reader:
+    return lambda values: read(map(get, values))
 
 
-#: By the type of a message. A negative epoch was not sent.
-AUTHORITIES: dict[type, Callable[[Any], Sequence[Authority]]] = {
-    raft.VoteRequest: _of_quorum("candidate_epoch"),
-    raft.VoteResponse: _of_quorum("leader_epoch"),
-    raft.BeginQuorumEpochRequest: _of_quorum("leader_epoch"),
-    raft.EndQuorumEpochRequest: _of_quorum("leader_epoch"),
-    raft.QuorumEpochResponse: _of_quorum("leader_epoch"),
-    raft.RaftFetchRequest: _of_quorum("current_leader_epoch"),
-    raft.RaftFetchResponse: _of_quorum("leader_epoch"),
-    raft.FetchSnapshotRequest: _of_quorum("current_leader_epoch"),
-    raft.FetchSnapshotResponse: _of_quorum("leader_epoch"),
-    raft.UpdateVoterRequest: _of_quorum("current_leader_epoch"),
-    controller.BrokerHeartbeatRequest: _of_sender,
-    controller.AlterPartitionRequest: _of_sender,
-    controller.AllocateProducerIdsRequest: _of_sender,
-    zk_controller.ControlledShutdownRequest: _of_sender,
-    zk_controller.UpdateMetadataRequest: _of_controller,
-    zk_controller.LeaderAndIsrRequest: _of_roles,
-    zk_controller.StopReplicaRequest: _of_roles,
-    data.FetchRequest: _of_consumer,
-    data.FollowerFetchRequest: _of_fetch,
-    data.FollowerFetchResponse: _of_fetched,
-}
+def _of_field(owner: type, field: str, use: Fences) -> _Reader:
+    kind, epoch, declared = use.kind, attrgetter(field), field_types(owner)
+    if kind == _LEADER and {"name", "topic_id"} <= declared.keys():  # most messages are fetches, so this is faster
+        parts = attrgetter("name", field, "topic_id")
+        return lambda values: [((kind, name), sent, topic_id) for name, sent, topic_id in map(parts, values)]
+    if kind == _LEADER:
+        return lambda values: [
+            ((kind, f"{one.topic}-{one.partition}"), epoch(one), getattr(one, "topic_id", None)) for one in values
+        ]
+    subject, unless = use.owner, use.unless
+    return lambda values: [
+        ((kind, str(getattr(one, subject)) if subject else ""), epoch(one), None)
+        for one in values
+        if not (unless and getattr(one, unless))
+    ]
+
+
+#: By the type of a message, the reader of such messages. A negative epoch was not sent.
+AUTHORITIES: dict[type, _Reader] = {kind: read for kind in protocol_types() if (read := _reader(kind))}
 
 
 def is_accepted(response: Any, scope: Scope) -> bool:
@@ -96,7 +110,7 @@ def refused_epoch(request: Any, response: Any, scope: Scope) -> FencedEpoch | No
     if isinstance(response, data.FollowerFetchResponse):
         error = next((answer.error for part, answer in response.partitions if part.name == partition), None)
         return FENCING_ERRORS.get(error)
-    if isinstance(response, data.FetchResponse):
+    if kind == _LEADER and not isinstance(request, ControlRequest):
         return FENCING_ERRORS.get(response.error)
     if kind == _LEADER:
         # Kafka refuses one partition's stale leader epoch in LeaderAndIsr with STALE_CONTROLLER_EPOCH.
@@ -121,7 +135,7 @@ def ended_roles(request: RoleRequest, held: Mapping[Scope, SeenEpoch]) -> Iterat
             if state.delete_partition and scope in held and not held[scope].fences(state.leader_epoch):
                 yield scope
         return
-    for scope, epoch, topic_id in AUTHORITIES[type(request)](request):
+    for scope, epoch, topic_id in AUTHORITIES[type(request)]((request,)):
         seen = held.get(scope)
         if scope[0] in (_LEADER, EpochKind.QUORUM) and seen and seen.epoch < epoch and seen.topic_id == topic_id:
             yield scope

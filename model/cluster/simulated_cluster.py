@@ -15,6 +15,7 @@ from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.cluster.epoch_witness import EpochWitness
 from fencepost.model.cluster.message_epochs import AUTHORITIES
+from fencepost.model.cluster.produce_witness import ProduceWitness
 from fencepost.model.cluster.remote_store import RemoteStore
 from fencepost.model.cluster.request_witness import WITNESSED, RequestWitness
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
@@ -28,6 +29,7 @@ from fencepost.model.kernel.process import Stalls
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.metadata.placement import Placement
+from fencepost.model.protocol.data import ProduceRequest
 
 #: The observations that only a run with an operator's steps makes.
 OF_PROCEDURES = ("node-configured", "stop-requested", "disk-formatted", "disk-copied", "disk-restored")
@@ -74,6 +76,7 @@ class SimulatedCluster(DiskFaults):
         self.witness = EpochWitness(self.simulation)
         witnesses = self.network.links.witnesses
         witnesses.update(dict.fromkeys(AUTHORITIES, self.witness))
+        witnesses[ProduceRequest] = ProduceWitness(self.simulation)
         witnesses.update(dict.fromkeys(WITNESSED, RequestWitness(self.network.nodes, witnesses)))
         self.recorder = recorder
         self.brokers = shape.broker_ids()

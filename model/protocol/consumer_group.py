@@ -6,6 +6,7 @@ The protocol names a partition by (topic id, partition index), so a recreated to
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.model.protocol.epochs import MemberEpoch, ReportedEpoch
 from fencepost.model.protocol.group import TopicPartition
 
 TopicIdPartition = tuple[str, int]
@@ -27,7 +28,7 @@ class ConsumerGroupHeartbeatRequest:
 
     group: str
     member_id: str
-    member_epoch: int
+    member_epoch: MemberEpoch
     instance_id: str | None = None
     rebalance_timeout_us: int | None = None
     topics: tuple[str, ...] | None = None
@@ -48,7 +49,7 @@ class ConsumerGroupHeartbeatResponse:
 
     error: str | None
     member_id: str | None = None
-    member_epoch: int = 0
+    member_epoch: ReportedEpoch = 0
     heartbeat_interval_us: int = 0
     assignment: tuple[TopicIdPartition, ...] | None = None
 
@@ -108,7 +109,7 @@ class DescribedConsumer(NamedTuple):
     topics: tuple[str, ...]
     regex: str
     protocol: str
-    member_epoch: int
+    member_epoch: ReportedEpoch
     assignment: tuple[TopicIdPartition, ...]
     target: tuple[TopicIdPartition, ...]
 
@@ -127,7 +128,7 @@ class DescribeGroupResponse:
     state: str = ""
     protocol_type: str = ""
     assignor: str = ""
-    epoch: int = -1
-    assignment_epoch: int = -1
+    epoch: ReportedEpoch = -1
+    assignment_epoch: ReportedEpoch = -1
     members: tuple[DescribedMember, ...] = ()
     consumers: tuple[DescribedConsumer, ...] = ()

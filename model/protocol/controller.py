@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.model.protocol.epochs import MemberBrokerEpoch, ProposalEpoch, ReportedEpoch, SenderEpoch
+
 
 @dataclass(slots=True)
 class BrokerRegistrationRequest:
@@ -16,7 +18,7 @@ class BrokerRegistrationRequest:
 
     broker_id: int
     incarnation_id: str
-    previous_broker_epoch: int = -1
+    previous_broker_epoch: ReportedEpoch = -1
     is_migrating_zk_broker: bool = False
     supported: Mapping[str, int] = field(default_factory=dict, repr=False)
 
@@ -34,7 +36,7 @@ class BrokerRegistrationResponse:
     """The response to BrokerRegistration. `broker_epoch` is the offset of the registration's batch."""
 
     error: str | None
-    broker_epoch: int = -1
+    broker_epoch: ReportedEpoch = -1
 
 
 @dataclass(slots=True)
@@ -46,7 +48,7 @@ class BrokerHeartbeatRequest:
     """
 
     broker_id: int
-    broker_epoch: int
+    broker_epoch: SenderEpoch
     current_metadata_offset: int
     want_fence: bool
     want_shut_down: bool
@@ -66,12 +68,12 @@ class AlterPartitionRequest:
     """AlterPartition (56), for one partition. `new_isr` is ((broker id, broker epoch or -1), ...)."""
 
     broker_id: int
-    broker_epoch: int
+    broker_epoch: SenderEpoch
     topic_id: str
     partition: int
-    leader_epoch: int
-    partition_epoch: int
-    new_isr: tuple[tuple[int, int], ...]
+    leader_epoch: ProposalEpoch
+    partition_epoch: ProposalEpoch
+    new_isr: tuple[tuple[int, MemberBrokerEpoch], ...]
     leader_recovery_state: str = "RECOVERED"
 
 
@@ -84,9 +86,9 @@ class AlterPartitionResponse:
 
     error: str | None
     leader_id: int = -1
-    leader_epoch: int = -1
+    leader_epoch: ReportedEpoch = -1
     isr: tuple[int, ...] = ()
-    partition_epoch: int = -1
+    partition_epoch: ReportedEpoch = -1
     has_eligible_leaders: bool = False
 
 
@@ -95,7 +97,7 @@ class AllocateProducerIdsRequest:
     """AllocateProducerIds (67): a block of producer ids for a broker."""
 
     broker_id: int
-    broker_epoch: int
+    broker_epoch: SenderEpoch
 
 
 @dataclass(slots=True)

@@ -6,6 +6,7 @@ Each request is for one partition. Batching several partitions would not affect 
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from fencepost.model.protocol.epochs import EpochStarts, LeaderEpoch, ProducerEpoch, ReplicaEpoch, ReportedEpoch
 from fencepost.model.protocol.records import Payload, RecordBatch
 
 #: The special timestamps of ListOffsets.
@@ -33,7 +34,7 @@ class ProduceRequest:
     timeout_us: int
     principal: str = "User:admin"
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ProducerEpoch = -1
     base_sequence: int = -1
     keys: tuple[object, ...] | None = None
     transactional_id: str | None = None
@@ -48,7 +49,7 @@ class ProduceResponse:
 
     error: str | None
     base_offset: int = -1
-    leader_epoch: int = -1
+    leader_epoch: ReportedEpoch = -1
 
 
 @dataclass(slots=True)
@@ -68,10 +69,10 @@ class FetchRequest:
     partition: int
     topic_id: str | None
     replica_id: int
-    replica_epoch: int
-    current_leader_epoch: int
+    replica_epoch: ReplicaEpoch
+    current_leader_epoch: LeaderEpoch
     fetch_offset: int
-    last_fetched_epoch: int
+    last_fetched_epoch: ReportedEpoch
     log_start_offset: int
     max_wait_us: int
     max_bytes: int
@@ -101,10 +102,10 @@ class FetchResponse:
     batches: tuple[RecordBatch, ...] = ()
     diverging: tuple[int, int] | None = None
     leader_id: int = -1
-    leader_epoch: int = -1
+    leader_epoch: ReportedEpoch = -1
     last_stable_offset: int = -1
     aborted: tuple[tuple[int, int], ...] = ()
-    epochs: tuple[tuple[int, int], ...] = ()
+    epochs: EpochStarts = ()
     local_start_offset: int = 0
 
     @property
@@ -121,7 +122,7 @@ class FollowerFetchRequest:
     """
 
     replica_id: int
-    replica_epoch: int
+    replica_epoch: ReplicaEpoch
     max_wait_us: int
     partitions: tuple[FetchRequest, ...]
 
@@ -140,8 +141,8 @@ class OffsetsForLeaderEpochRequest:
     topic: str
     partition: int
     replica_id: int
-    current_leader_epoch: int
-    leader_epoch: int
+    current_leader_epoch: LeaderEpoch
+    leader_epoch: ReportedEpoch
 
 
 @dataclass(slots=True)
@@ -149,7 +150,7 @@ class OffsetsForLeaderEpochResponse:
     """The largest epoch that is not above the requested one, and its exclusive end offset. Both are -1 if undefined."""
 
     error: str | None
-    leader_epoch: int = -1
+    leader_epoch: ReportedEpoch = -1
     end_offset: int = -1
 
 
@@ -163,7 +164,7 @@ class ListOffsetsRequest:
     topic: str
     partition: int
     timestamp: int
-    current_leader_epoch: int = -1
+    current_leader_epoch: LeaderEpoch = -1
     principal: str = "User:admin"
     read_committed: bool = False
 
@@ -178,7 +179,7 @@ class ListOffsetsResponse:
 
     error: str | None
     offset: int = -1
-    leader_epoch: int = -1
+    leader_epoch: ReportedEpoch = -1
     batch: RecordBatch | None = None
 
 
@@ -215,7 +216,7 @@ class InitProducerIdRequest:
     transactional_id: str | None = None
     transaction_timeout_us: int = 0
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ProducerEpoch = -1
 
 
 @dataclass(slots=True)
@@ -224,7 +225,7 @@ class InitProducerIdResponse:
 
     error: str | None
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ReportedEpoch = -1
     transaction_version: int = 1
 
 
@@ -239,7 +240,7 @@ class PartitionMetadata(NamedTuple):
     """One partition in the responding broker's metadata image. `leader` is -1 if there is none."""
 
     leader: int
-    leader_epoch: int
+    leader_epoch: ReportedEpoch
     isr: tuple[int, ...]
 
 

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field
 
+from fencepost.model.protocol.epochs import Generation, ReportedEpoch, UncheckedEpoch
+
 TopicPartition = tuple[str, int]
 #: The protocols (assignors) that a member supports, best first, each with metadata that only the group leader reads.
 Protocols = tuple[tuple[str, object], ...]
@@ -68,11 +70,11 @@ class JoinGroupResponse:
     """
 
     error: str | None
-    generation: int = -1
+    generation: ReportedEpoch = -1
     member_id: str = ""
     leader_id: str = ""
     members: tuple[tuple[str, tuple[str, ...]], ...] = ()
-    coordinator_epoch: int = -1
+    coordinator_epoch: ReportedEpoch = -1
     protocol_type: str | None = None
     protocol_name: str | None = None
     member_metadata: tuple[tuple[str, str | None, object], ...] = ()
@@ -91,7 +93,7 @@ class SyncGroupRequest:
     group: str
     member_id: str
     instance_id: str | None
-    generation: int
+    generation: Generation
     assignments: tuple[tuple[str, tuple[TopicPartition, ...]], ...] = ()
     principal: str = "User:admin"
     opaque_assignments: tuple[tuple[str, object], ...] = ()
@@ -118,7 +120,7 @@ class GroupHeartbeatRequest:
     group: str
     member_id: str
     instance_id: str | None
-    generation: int
+    generation: Generation
     principal: str = "User:admin"
 
 
@@ -151,7 +153,7 @@ class OffsetCommitRequest:
     """
 
     group: str
-    generation: int
+    generation: Generation
     member_id: str
     instance_id: str | None
     offsets: tuple[tuple[TopicPartition, int, int], ...]
@@ -173,7 +175,7 @@ class OffsetCommitResponse:
     """
 
     error: str | None
-    coordinator_epoch: int = -1
+    coordinator_epoch: ReportedEpoch = -1
     record_offset: int = -1
     partition: str | None = None
     refused: dict[str, str] = field(default_factory=dict)
@@ -191,7 +193,7 @@ class OffsetFetchRequest:
     require_stable: bool = True
     principal: str = "User:admin"
     member_id: str | None = None
-    member_epoch: int = -1
+    member_epoch: UncheckedEpoch = -1
     confirm_leadership: bool = False
 
 
@@ -207,8 +209,8 @@ class OffsetFetchResponse:
 
     error: str | None
     offsets: tuple[tuple[TopicPartition, int], ...] = ()
-    coordinator_epoch: int = -1
-    leader_epochs: tuple[int, ...] = ()
+    coordinator_epoch: ReportedEpoch = -1
+    leader_epochs: tuple[ReportedEpoch, ...] = ()
     unstable: tuple[TopicPartition, ...] = ()
     metadata: tuple[str, ...] = ()
 
@@ -235,6 +237,6 @@ class DeletionResponse:
     """The response to OffsetDelete and DeleteGroups. The last two fields locate the last tombstone, if there is one."""
 
     error: str | None
-    coordinator_epoch: int = -1
+    coordinator_epoch: ReportedEpoch = -1
     record_offset: int = -1
     partition: str | None = None

@@ -8,6 +8,8 @@ replica.
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from fencepost.model.protocol.epochs import QuorumEpoch, ReportedEpoch
+
 
 @dataclass(slots=True, unsafe_hash=True)
 class RaftBatch:
@@ -22,7 +24,7 @@ class RaftBatch:
     """
 
     base_offset: int
-    epoch: int
+    epoch: ReportedEpoch
     records: tuple[Any, ...]
     digest: str
     end_offset: int = field(init=False, repr=False)
@@ -76,17 +78,17 @@ class SnapshotId(NamedTuple):
     """The id of a snapshot, as in `<offset>-<epoch>.checkpoint`. The end offset is exclusive."""
 
     end_offset: int
-    epoch: int
+    epoch: ReportedEpoch
 
 
 @dataclass(slots=True)
 class VoteRequest:
     """Vote (52), with PreVote of version 2."""
 
-    candidate_epoch: int
+    candidate_epoch: QuorumEpoch
     candidate_id: int
     voter_id: int
-    last_epoch: int
+    last_epoch: ReportedEpoch
     last_end_offset: int
     pre_vote: bool = False
     voter_directory_id: str | None = None
@@ -98,7 +100,7 @@ class VoteResponse:
 
     error: str | None
     leader_id: int | None
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
     vote_granted: bool
 
 
@@ -107,7 +109,7 @@ class BeginQuorumEpochRequest:
     """BeginQuorumEpoch (53)."""
 
     leader_id: int
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
     voter_id: int
     voter_directory_id: str | None = None
 
@@ -117,7 +119,7 @@ class EndQuorumEpochRequest:
     """EndQuorumEpoch (54); successors are ordered by descending fetch offset."""
 
     leader_id: int
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
     preferred_successors: tuple[int, ...]
 
 
@@ -127,7 +129,7 @@ class QuorumEpochResponse:
 
     error: str | None
     leader_id: int | None
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
 
 
 @dataclass(slots=True)
@@ -135,9 +137,9 @@ class RaftFetchRequest:
     """Fetch (1) of __cluster_metadata by a voter or observer."""
 
     replica_id: int
-    current_leader_epoch: int
+    current_leader_epoch: QuorumEpoch
     fetch_offset: int
-    last_fetched_epoch: int
+    last_fetched_epoch: ReportedEpoch
     max_wait_us: int
     directory_id: str | None = None
 
@@ -148,7 +150,7 @@ class RaftFetchResponse:
 
     error: str | None
     leader_id: int | None
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
     high_watermark: int | None = None
     batches: tuple[RaftBatch, ...] = ()
     diverging: tuple[int, int] | None = None
@@ -160,7 +162,7 @@ class FetchSnapshotRequest:
     """FetchSnapshot (59); positions count the image's entries, not bytes."""
 
     replica_id: int
-    current_leader_epoch: int
+    current_leader_epoch: QuorumEpoch
     snapshot_id: SnapshotId
     position: int
     max_entries: int
@@ -173,7 +175,7 @@ class FetchSnapshotResponse:
 
     error: str | None
     leader_id: int | None
-    leader_epoch: int
+    leader_epoch: QuorumEpoch
     snapshot_id: SnapshotId | None = None
     position: int = 0
     size: int = 0
@@ -195,5 +197,5 @@ class ApiVersionsResponse:
 class UpdateVoterRequest:
     """UpdateRaftVoter (82): a voter reports its new address."""
 
-    current_leader_epoch: int
+    current_leader_epoch: QuorumEpoch
     voter: Voter

@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.model.protocol.epochs import ReportedEpoch
+
 #: Sequence numbers wrap around after this one.
 MAX_SEQUENCE = 0x7FFFFFFF
 
@@ -16,7 +18,7 @@ class Marker(NamedTuple):
     """The control record that commits or aborts the open transaction of its producer (EndTransactionMarker)."""
 
     committed: bool
-    coordinator_epoch: int
+    coordinator_epoch: ReportedEpoch
 
     @property
     def outcome(self) -> str:
@@ -31,11 +33,11 @@ class Record(NamedTuple):
     """
 
     offset: int
-    leader_epoch: int
+    leader_epoch: ReportedEpoch
     key: object
     value: object
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ReportedEpoch = -1
     is_transactional: bool = False
 
 
@@ -81,12 +83,12 @@ class RecordBatch(_Named):
 
     base_offset: int
     end_offset: int
-    leader_epoch: int
+    leader_epoch: ReportedEpoch
     records: tuple[Record, ...]
     size_bytes: int
     max_timestamp_us: int = 0
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ReportedEpoch = -1
     base_sequence: int = -1
     is_transactional: bool = False
     marker: Marker | None = None

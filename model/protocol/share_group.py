@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.model.protocol.consumer_group import TopicIdPartition
+from fencepost.model.protocol.epochs import ReportedEpoch, SessionEpoch, ShareEpoch, UncheckedEpoch
 from fencepost.model.protocol.records import RecordBatch
 
 #: The epochs with which a member joins or leaves its group, and opens or closes a share session.
@@ -51,8 +52,8 @@ class StoredRange(NamedTuple):
 class ShareState(NamedTuple):
     """The durable state of a share-partition. Offsets from the start on that no range has are available."""
 
-    state_epoch: int
-    leader_epoch: int = -1
+    state_epoch: ShareEpoch
+    leader_epoch: ShareEpoch = -1
     start_offset: int = UNSET
     ranges: tuple[StoredRange, ...] = ()
 
@@ -66,7 +67,7 @@ class ShareGroupHeartbeatRequest:
 
     group: str
     member_id: str
-    member_epoch: int
+    member_epoch: UncheckedEpoch
     topics: tuple[str, ...] | None = None
     principal: str = "User:admin"
     client_id: str = ""
@@ -77,7 +78,7 @@ class ShareGroupHeartbeatResponse:
     """The response to ShareGroupHeartbeat. `assignment` is None if it is unchanged."""
 
     error: str | None
-    member_epoch: int = 0
+    member_epoch: ReportedEpoch = 0
     interval_us: int = 0
     assignment: tuple[TopicIdPartition, ...] | None = None
 
@@ -88,7 +89,7 @@ class ShareAcknowledgeRequest:
 
     group: str
     member_id: str
-    session_epoch: int
+    session_epoch: SessionEpoch
     acknowledgements: dict[TopicIdPartition, tuple[Acknowledgement, ...]] = field(default_factory=dict)
     principal: str = "User:admin"
 
@@ -168,7 +169,7 @@ class ShareOffset(NamedTuple):
 
     error: str | None
     start_offset: int = UNSET
-    leader_epoch: int = 0
+    leader_epoch: ReportedEpoch = 0
     lag: int = -1
 
 
@@ -186,7 +187,7 @@ class InitializeShareStateRequest:
     """InitializeShareGroupState (83). is_reset: not in Kafka, where every such request replaces the state."""
 
     key: ShareKey
-    state_epoch: int
+    state_epoch: ShareEpoch
     start_offset: int
     is_reset: bool = False
 
@@ -196,7 +197,7 @@ class ReadShareStateRequest:
     """ReadShareGroupState (84). With the leader epoch -1 it is ReadShareGroupStateSummary (87)."""
 
     key: ShareKey
-    leader_epoch: int = -1
+    leader_epoch: ShareEpoch = -1
 
 
 @dataclass(slots=True)
@@ -212,7 +213,7 @@ class DeleteShareStateRequest:
     """DeleteShareGroupState (86). state_epoch: not in Kafka. It lets the coordinator refuse a late request."""
 
     key: ShareKey
-    state_epoch: int
+    state_epoch: ShareEpoch
 
 
 StateRequest = InitializeShareStateRequest | ReadShareStateRequest | WriteShareStateRequest | DeleteShareStateRequest

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.histories.tiered_storage import SegmentState
+from fencepost.model.protocol.epochs import EpochStarts, ReportedEpoch
 from fencepost.model.protocol.records import RecordBatch
 
 
@@ -17,12 +18,12 @@ class RemoteSegment(NamedTuple):
 
     segment_id: str
     log: str
-    leader_epoch: int
+    leader_epoch: ReportedEpoch
     start_offset: int
     end_offset: int
     size_bytes: int
     max_timestamp_us: int
-    epochs: tuple[tuple[int, int], ...]
+    epochs: EpochStarts
 
 
 class SegmentUpdate(NamedTuple):
@@ -45,7 +46,7 @@ class SegmentData(NamedTuple):
 
     batches: tuple[RecordBatch, ...]
     earlier: tuple[RecordBatch, ...]
-    epochs: tuple[tuple[int, int], ...]
+    epochs: EpochStarts
     aborted: tuple[tuple[int, int, int], ...]
 
 

@@ -7,6 +7,7 @@ Where old versions of a request have another error code, the model uses that of 
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from fencepost.model.protocol.epochs import CoordinatorEpoch, Generation, ProducerEpoch, ReportedEpoch
 from fencepost.model.protocol.group import TopicPartition
 
 
@@ -20,7 +21,7 @@ class AddPartitionsToTxnRequest:
 
     transactional_id: str
     producer_id: int
-    producer_epoch: int
+    producer_epoch: ProducerEpoch
     partitions: tuple[TopicPartition, ...]
     verify_only: bool = False
     from_broker: bool = False
@@ -46,7 +47,7 @@ class AddOffsetsToTxnRequest:
 
     transactional_id: str
     producer_id: int
-    producer_epoch: int
+    producer_epoch: ProducerEpoch
     group: str
     principal: str = "User:admin"
 
@@ -62,7 +63,7 @@ class EndTxnRequest:
 
     transactional_id: str
     producer_id: int
-    producer_epoch: int
+    producer_epoch: ProducerEpoch
     commit: bool
     transaction_version: int = 1
     principal: str = "User:admin"
@@ -74,7 +75,7 @@ class EndTxnResponse:
 
     error: str | None
     producer_id: int = -1
-    producer_epoch: int = -1
+    producer_epoch: ReportedEpoch = -1
 
 
 class TxnMarker(NamedTuple):
@@ -84,9 +85,9 @@ class TxnMarker(NamedTuple):
     """
 
     producer_id: int
-    producer_epoch: int
+    producer_epoch: ProducerEpoch
     commit: bool
-    coordinator_epoch: int
+    coordinator_epoch: CoordinatorEpoch
     partitions: tuple[TopicPartition, ...]
     transaction_version: int = 1
 
@@ -119,10 +120,10 @@ class TxnOffsetCommitRequest:
 
     transactional_id: str
     producer_id: int
-    producer_epoch: int
+    producer_epoch: ProducerEpoch
     group: str
     offsets: tuple[tuple[TopicPartition, int, int], ...]
-    generation: int = -1
+    generation: Generation = -1
     member_id: str = ""
     instance_id: str | None = None
     transaction_version: int = 1

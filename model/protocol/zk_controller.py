@@ -13,7 +13,16 @@ Not modelled: endpoints and racks of brokers.
 """
 
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
+
+from fencepost.model.protocol.epochs import (
+    ControllerEpoch,
+    Informs,
+    LeaderEpoch,
+    ReceiverEpoch,
+    ReportedEpoch,
+    SenderEpoch,
+)
 
 #: Special leader epochs in StopReplica: the topic is being deleted, or the epoch is unknown. Both skip the receiver's
 #: epoch check (LeaderAndIsr.EpochDuringDelete, NoEpoch).
@@ -37,11 +46,11 @@ class PartitionState(NamedTuple):
     topic: str
     topic_id: str
     partition: int
-    controller_epoch: int
+    controller_epoch: ReportedEpoch
     leader: int
-    leader_epoch: int
+    leader_epoch: LeaderEpoch
     isr: tuple[int, ...]
-    partition_epoch: int
+    partition_epoch: ReportedEpoch
     replicas: tuple[int, ...]
     adding_replicas: tuple[int, ...] = ()
     removing_replicas: tuple[int, ...] = ()
@@ -55,7 +64,7 @@ class StopReplicaState(NamedTuple):
 
     topic: str
     partition: int
-    leader_epoch: int
+    leader_epoch: LeaderEpoch
     delete_partition: bool
 
 
@@ -64,8 +73,8 @@ class LeaderAndIsrRequest:
     """LeaderAndIsr (4), with every partition that changes on this broker."""
 
     controller_id: int
-    controller_epoch: int
-    broker_epoch: int
+    controller_epoch: ControllerEpoch
+    broker_epoch: ReceiverEpoch
     partitions: tuple[PartitionState, ...]
     live_leaders: tuple[int, ...] = ()
     is_kraft_controller: bool = False
@@ -92,9 +101,9 @@ class UpdateMetadataRequest:
     """
 
     controller_id: int
-    controller_epoch: int
-    broker_epoch: int
-    partitions: tuple[PartitionState, ...]
+    controller_epoch: ControllerEpoch
+    broker_epoch: ReceiverEpoch
+    partitions: Annotated[tuple[PartitionState, ...], Informs()]
     live_brokers: tuple[int, ...]
     is_kraft_controller: bool = False
     all_topics: dict[str, str] | None = None
@@ -110,8 +119,8 @@ class StopReplicaRequest:
     """StopReplica (5)."""
 
     controller_id: int
-    controller_epoch: int
-    broker_epoch: int
+    controller_epoch: ControllerEpoch
+    broker_epoch: ReceiverEpoch
     partitions: tuple[StopReplicaState, ...]
     is_kraft_controller: bool = False
 
@@ -132,7 +141,7 @@ class ControlledShutdownRequest:
     """ControlledShutdown (7): a broker asks the controller to elect other leaders for its partitions."""
 
     broker_id: int
-    broker_epoch: int
+    broker_epoch: SenderEpoch
 
 
 @dataclass(slots=True)

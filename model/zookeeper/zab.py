@@ -7,6 +7,7 @@ The names follow the packet types in org.apache.zookeeper.server.quorum.Leader.
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.model.protocol.epochs import ReportedEpoch, ZabEpoch
 from fencepost.model.protocol.zookeeper import Identity, Operation
 from fencepost.model.zookeeper.data_tree import Snapshot
 from fencepost.model.zookeeper.transactions import Transaction
@@ -24,7 +25,7 @@ DIFF, TRUNC, SNAP = "DIFF", "TRUNC", "SNAP"
 class Vote(NamedTuple):
     """A vote for a leader. Votes compare by the candidate's epoch, then its last zxid, then its id."""
 
-    peer_epoch: int
+    peer_epoch: ReportedEpoch
     zxid: int
     leader: int
 
@@ -44,14 +45,14 @@ class FollowerInfo:
     """The first message of a learner."""
 
     server: int
-    accepted_epoch: int
+    accepted_epoch: ReportedEpoch
 
 
 @dataclass(slots=True)
 class LeaderInfo:
     """The epoch that the leader proposes."""
 
-    epoch: int
+    epoch: ZabEpoch
 
 
 @dataclass(slots=True)
@@ -61,7 +62,7 @@ class AckEpoch:
     base_zxid: its log cannot be truncated below this. ZooKeeper does not send it (see `storage.plan_synchronisation`).
     """
 
-    current_epoch: int | None
+    current_epoch: ReportedEpoch | None
     last_zxid: int
     base_zxid: int = 0
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from copy_mistakes.scenarios import fault
 from false_answers import FROM_US, REQUESTS
+from plugin_runs import NEUTRAL, with_plugin
 from source_edits import Edit, returns
 
 from fencepost.harness.checked_run.run import SpecRun, run
@@ -167,6 +168,14 @@ def test_the_mistake_breaks_its_rule(rule, mistake, spec):
     assert run(spec).verdict == "valid"
     with mistake.applied():
         result = SpecRun(spec, {rule}).result()
+    assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
+
+
+@pytest.mark.parametrize("name", ["other leader", "smaller ISR", "feature level", "follower deletes its records"])
+def test_a_neutral_plugin_hides_no_mistake(name, tmp_path):
+    rule, mistake, spec = CASES[name]
+    with mistake.applied():
+        result = SpecRun(with_plugin(spec, NEUTRAL, tmp_path), {rule}).result()
     assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
 
 

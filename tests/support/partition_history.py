@@ -131,6 +131,12 @@ class PartitionHistory:
             **fields,
         }
 
+    def elects_uncleanly(self, winner: int, topic_id: str = TOPIC_ID, **fields: Any) -> None:
+        """The controllers elect a replica, and learn that all others are in failed log directories."""
+        others = (broker for broker in self.header["brokers"] if broker != winner)
+        offline = [("OfflineReplicasRecord", {"broker_id": one, "replicas": [[topic_id, 0]]}) for one in others]
+        self.commit(self.change((winner,), winner, topic_id=topic_id, **fields), *offline)
+
     def registration(self, broker: int, fenced: bool = True) -> tuple[str, dict[str, Any]]:
         """A new incarnation of the broker."""
         number = self.incarnations[broker] = self.incarnations.get(broker, 0) + 1

@@ -3,6 +3,7 @@
 import json
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -20,7 +21,8 @@ MINE = ("--plugin", "mine.py")
 WAITS = "class Mine(Partition):\n def has_enough_replicas(self): "
 ELECTS = "class Mine(LeaderElection):\n def choose_leader(self, election): "
 IDLE = "class Mine(FastLeaderElection):\n def is_quorum(self, servers): return True"
-
+#: A change that is asked at each election, and always agrees with Kafka.
+NEUTRAL = ELECTS + "return super().choose_leader(election)"
 LAST = ELECTS + "return election.candidates[-1] if election.candidates else None"
 
 
@@ -36,6 +38,11 @@ def in_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest
 
 def write(source: str) -> None:
     Path("mine.py").write_text(f"import itertools, sys; from fencepost.plugin import *\n{source}\n")
+
+
+def with_plugin(spec: RunSpec, source: str, directory: Path) -> RunSpec:
+    (file := directory / "mine.py").write_text(f"from fencepost.plugin import *\n{source}\n")
+    return replace(spec, plugins=[str(file)])
 
 
 def run_with(source: str, **fields: object) -> RunResult:

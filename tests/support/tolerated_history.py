@@ -48,7 +48,7 @@ class Cluster(PartitionHistory):
         observe("high-watermark", 1, 0, high_watermark=1, role="leader")
         if is_requested:
             self.add(INVOKE, "elect-leader", process=9, key=f"{topic}-0", value={"election_type": "unclean"})
-        self.commit(self.change((3,), 3, topic_id=topic))
+        self.elects_uncleanly(3, topic)
         observe("leader-start", 3, 1, isr=[3], high_watermark=0, end_offset=0, min_isr=2)
 
     def wait(self, seconds: int) -> None:

@@ -6,10 +6,10 @@ reported.
 
 *NoStaleAuthority.* Whatever request caused it, a leader must not append a batch or a marker with an older producer
 epoch than its own log has, or a marker with an older coordinator epoch. A transaction coordinator must not add to a
-transaction or end it for an older producer epoch than it has given out. Nor may a group's coordinator store offsets or
-an assignment of an older generation than it has given out. These comparisons begin again when the node rebuilds that
-state from its log; other rules check the rebuilt state. In the consumer protocol an old member epoch stays valid for
-the partitions that the member has kept (KIP-1251), so the rules of that protocol check its commits.
+transaction, end it or raise the epoch for an older producer epoch than it has given out. Nor may a group's coordinator
+store offsets or an assignment of an older generation than it has given out. These comparisons begin again when the node
+rebuilds that state from its log; other rules check the rebuilt state. In the consumer protocol an old member epoch
+stays valid for the partitions that the member has kept (KIP-1251), so the rules of that protocol check its commits.
 """
 
 from collections import defaultdict
@@ -48,6 +48,8 @@ class ClientEpochs(BaseChecker):
         self._groups: dict[int, dict[tuple[str, int], _Epochs]] = defaultdict(dict)
         #: by node: the producer epochs that it has given out as a transaction coordinator
         self._given: dict[int, _Epochs] = defaultdict(dict)
+        #: (a sender's producer id and epoch, the epoch that it got in their place)
+        self._successions: set[tuple[int, int, int]] = set()
 
     # --- producers --------------------------------------------------------------------------------------------------
 
@@ -82,15 +84,21 @@ class ClientEpochs(BaseChecker):
     @handles()
     def _on_given(self, event: ev.TxnResponse) -> None:
         """Note the epoch in a successful response to InitProducerId or EndTxn."""
-        if event.error is None and self.state.exchanges.answered.api not in ("add", "verify"):
+        if event.error is None and (request := self.state.exchanges.answered).api not in ("add", "verify"):
             producer, producer_epoch = event.producer
+            self._successions.add((*request.producer, producer_epoch))
             self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = SeenEpoch(producer_epoch, event.index)
 
     @handles()
     def _on_transaction_state(self, event: ev.TxnStateWritten) -> None:
+        if event.why == "expired":  # Any of its producers may now start over, with a new producer id (KIP-360).
+            self._given[event.node].pop(_of_producer(EpochKind.PRODUCER, event.producer_id), None)
         request = self.state.exchanges.handled_at(ev.TxnRequest, event)
-        if request is not None and event.why in ("add", "end"):
-            producer, producer_epoch = request.producer
+        if request is None or event.why not in ("add", "end", "bump"):
+            return
+        producer, producer_epoch = request.producer
+        # A retry gets the epoch that its first attempt got (KIP-360).
+        if event.why != "bump" or (producer, producer_epoch, event.producer_epoch) not in self._successions:
             self._compare(event, self._given[event.node], _of_producer(EpochKind.PRODUCER, producer), producer_epoch)
 
     @handles()

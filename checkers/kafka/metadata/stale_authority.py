@@ -8,7 +8,7 @@ older ones. `SeenEpochs` learns them from the events in which a node adopts an e
 *NoStaleAuthority.* Example: broker 2 follows orders-0 in leader epoch 5. The response to its fetch of epoch 4 arrives,
 and it truncates its log as the former leader says.
 
-*NoStaleAuthority.* The transport compares the epochs of messages between servers with those that the receiver has
+*NoStaleAuthority.* The transport compares the epochs of each message with those that the receiver has
 adopted: quorum, controller, broker and leader epochs. The receiver must not accept an older message, and must not
 change a role, a log, a high watermark or an ISR while it reads one. A KRaft controller must not write the ISR or the
 unfencing that it refuses as stale. MetadataMatchesRecords covers the cache of a ZooKeeper-mode broker. Any other effect

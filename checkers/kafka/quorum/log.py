@@ -11,8 +11,9 @@ Examples of violations:
   power, and only one of three voters has offset 7 (KAFKA-10533). The majority is that of the leader's current voter
   set, and how far each voter has synced is read from its disk.
 - LeaderCompleteness: leader 1 commits offset 7 in epoch 3. Voter 2 lacks offset 7 and wins epoch 4.
-- ConsistentCommittedData: leader 1 commits a batch of an earlier epoch before any batch of its own (Raft 5.4.2,
-  KAFKA-12619). Leader 3 replaces that batch.
+- CommittedThroughOwnEpoch: the leader of epoch 4 moves its high watermark to the end of a batch of epoch 2, which a
+  majority has (Raft 5.4.2, KAFKA-12619). A voter with a batch of epoch 3 there could still be elected.
+- ConsistentCommittedData: that voter is elected, and replaces the committed batch.
 - MonotonicHighWatermark: the leader of epoch 4 reports high watermark 5, after the leader of epoch 3 reported 7. A
   restart resets a node's own high watermark.
 - NoTruncationBelowHighWatermark: voter 2 has high watermark 7 and truncates to offset 5.
@@ -55,6 +56,15 @@ MAJORITY = Rule(
     "A majority of the voters has synced all metadata below the leader's high watermark.",
     "KIP-595",
     modes=WITH_QUORUM,
+    kind=MECHANISM,
+    layer=Layer.CONSENSUS,
+)
+OWN_EPOCH = Rule(
+    "CommittedThroughOwnEpoch",
+    "A leader of the quorum moves its high watermark only to a batch of its own epoch.",
+    "Raft",
+    modes=WITH_QUORUM,
+    assumes=(),
     kind=MECHANISM,
     layer=Layer.CONSENSUS,
 )
@@ -122,7 +132,7 @@ class RaftLogRules(BaseChecker):
 
     name = "raft-log"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
+    rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE, OWN_EPOCH)
     due = MappingProxyType(
         {
             LOG_MATCHING: ev.RaftAppend,
@@ -345,6 +355,7 @@ class RaftLogRules(BaseChecker):
         self.compared(MAJORITY)
         if last is not None:
             self._check_majority(event, commit, last)
+            self._check_own_epoch(event, last)
         elif end > log.reach:  # neither its log nor its snapshot goes that far
             self.report(
                 MAJORITY,
@@ -356,6 +367,18 @@ class RaftLogRules(BaseChecker):
         self._reports[epoch] = (commit if reports is None else reports[0], commit)
         if self._furthest is None or end > self._furthest.end:
             self._furthest = commit
+
+    def _check_own_epoch(self, event: ev.RaftHighWatermark, last: Batch) -> None:
+        self.compared(OWN_EPOCH)
+        if last.epoch != event.leader_epoch:
+            self.report(
+                OWN_EPOCH,
+                f"At {seconds(event.time_us)} leader {event.node} of epoch {event.leader_epoch} moved its high "
+                f"watermark to {event.high_watermark}, but the batch below that is of epoch {last.epoch}. A later "
+                "leader can replace it, until a majority has a batch of this leader's epoch.",
+                event,
+                (last.event,),
+            )
 
     def _check_order_of_epochs(self, event: Event, commit: Commit) -> None:
         for epoch, (first, last) in self._reports.items():

@@ -76,7 +76,7 @@ UNFENCED = timed_rule(
 )
 LEADER = timed_rule(
     "LeaderBoundedTime",
-    "A partition whose leader or another ISR member is healthy has a working leader within a time limit.",
+    "A partition with a healthy ISR member or eligible leader replica has a working leader within a time limit.",
     layer=Layer.METADATA,
 )
 ISR = timed_rule(
@@ -426,8 +426,8 @@ class DuringFaults(DeadlineChecker):
         election = self.state.metadata.elections.get((name, epoch))
         if former >= 0:
             self._restart_election(name, former, event)
-        elif leader >= 0 and election and election.before and leader not in election.before.isr:
-            # Only members of the ISR are expected to lead, so the limit starts now for any other broker.
+        elif leader >= 0 and election and election.before and not election.before.may_elect(leader):
+            # Only clean candidates are expected to lead, so the limit starts now for any other broker.
             self.restart(self._election, event, key=name)
 
     def _restart_election(self, name: str, former: int, event: Event) -> None:
@@ -458,12 +458,13 @@ class DuringFaults(DeadlineChecker):
         return [self._with_quorum((), 0, max(self._contested_us, slow_us))]
 
     def _election_needs(self, clock: Clock) -> Iterator[Needs]:
-        """Return who must be healthy: the elected leader, or an ISR member that can replace it."""
-        leader = self.state.metadata.partitions[clock.key].leader
-        members = [member for member in self._online_isr(clock.key) if member not in self._unregistered]
+        """Return who must be healthy: the elected leader, or a clean candidate that can replace it."""
+        state, faults = self.state.metadata.partitions[clock.key], self.state.faults
+        leader, candidates = state.leader, filter(state.may_elect, state.replicas)
+        members = [one for one in candidates if one not in self._unregistered and not faults.is_offline(clock.key, one)]
         if leader < 0 or not self._stays_leader(leader):
             return self._with_controller(clock, [(member,) for member in members])
-        if self.state.faults.is_offline(clock.key, leader):
+        if faults.is_offline(clock.key, leader):
             return self._with_controller(clock, [(leader, member) for member in members])
         return self._with_controller(clock, [(leader,)])
 

@@ -66,19 +66,19 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
     if rule in (FETCHED, CONSUMED):
         for record in logs.open_at_end():
             if (key := record.partition.key) in places or record.partition.topic in places:
-                cause = _why_stuck(state, survivors, logs.ids.get(record.producer_id, ""), [key], record.event)
+                cause = why_stuck(state, survivors, logs.ids.get(record.producer_id, ""), [key], record.event)
                 words = f"A transaction is still open at offset {record.entry.offset} of {key}"
                 found.append(Cause(cause.reason, words, (record.event.index,)))
     is_late = timed_out is not None and timed_out.time_us > (state.faults.late_us or 0)
     if not found and rule in (JOINED, COMMITTED, CONSUMED) and timed_out is not None and is_late:
-        cause = _why_stuck(state, survivors, timed_out.key, state.needed_by(timed_out), timed_out)
+        cause = why_stuck(state, survivors, timed_out.key, state.needed_by(timed_out), timed_out)
         words = f"A client could not poll until {seconds(timed_out.time_us)}, because it waited for {timed_out.key}"
         found.append(Cause(cause.reason, words, (timed_out.index,)))
     # Prefer a cause that makes the finding expected.
     return min(found, key=lambda cause: cause.reason is None, default=NO_CAUSE)
 
 
-def _why_stuck(state: SharedState, survivors: Survivors, owner: str, places: list[str], since: Event) -> Cause:
+def why_stuck(state: SharedState, survivors: Survivors, owner: str, places: list[str], since: Event) -> Cause:
     """Explain a stuck transactional id (`owner`): its logs have lost its records, or it needs a failed node."""
     loss = loss_behind(state, FindingBasis(places, {owner: NEVER}, since=since.index))
     return first_expected([loss or NO_CAUSE, survivors.stuck_transaction(owner, *places)])

@@ -298,8 +298,8 @@ class LateOperations(EventRouter):
         if event.f == "poll":
             self._open[event.process] = event, None
             self._consumers[event.process % self._clients] = None
-        elif event.key is not None and _shows_recovery(event):
-            attempts = self._attempts[event.f, event.key]
+        elif has_own_rule(event):
+            attempts = self._attempts[event.f, event.key or ""]
             attempts.open[event.process], attempts.event = event.time_us, event.index
             self._open[event.process] = event, attempts
             if isinstance(event, ev.CreateTopic):
@@ -407,12 +407,16 @@ class LateOperations(EventRouter):
             yield key, written, polled.total() if is_proof else None
 
 
-def _shows_recovery(invocation: Event) -> bool:
-    """Return whether a success shows that the cluster works. A produce shows that only with acks=all.
+def has_own_rule(invocation: Event) -> bool:
+    """Return whether an operation is one of `SERVICES`, and its success shows that the cluster works.
+
+    A produce shows that only with acks=all. NoLastingFailure checks all other operations.
 
     A topic's deletion counts only if the workload has added it to test the recovery. In ZooKeeper mode, any other
     deletion may be waiting for a reassignment.
     """
+    if invocation.f not in SERVICES or invocation.key is None:
+        return False
     if isinstance(invocation, ev.DeleteTopic):
         return invocation.quiet == "service"
     return not isinstance(invocation, ev.Produce) or invocation.acks == ev.ACKS_ALL

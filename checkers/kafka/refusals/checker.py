@@ -19,10 +19,10 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
-from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.deadlines import has_known_timing
-from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACTS, WITHOUT_FAULT
+from fencepost.checkers.kafka.deadlines import RecoveryChecker, has_known_timing
+from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACT_OF, is_excepted
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, PartitionVersion
+from fencepost.checkers.kafka.refusals.lasting import LASTING, LastingFailures
 from fencepost.checkers.kafka.refusals.sequences import Sequences
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, TIGHT_TIMING, Cause
 from fencepost.checkers.state.shared import SharedState
@@ -39,24 +39,24 @@ FALSE_REFUSAL = Rule(
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
 )
-_FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
 
 
-class FalseRefusals(BaseChecker):
-    """Checks that a valid request to healthy nodes succeeds.
+class FalseRefusals(RecoveryChecker):
+    """Checks that a valid request to healthy nodes succeeds, and that no operation keeps failing after the faults.
 
     Looks for an explanation of each operation that ends with an error.
     """
 
     name = "false-refusals"
     claim = ClaimKind.RECOVERY
-    rules = (FALSE_REFUSAL,)
+    rules = (FALSE_REFUSAL, LASTING)
     due = MappingProxyType({FALSE_REFUSAL: ev.KafkaOperation})
     needs = frozenset({"authorised", "log-truncate"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._sequences = Sequences(state)
+        self._lasting = LastingFailures(header, state)
         #: process -> its open operation
         self._invoked: dict[int, ev.KafkaOperation] = {}
         self._versions: dict[str, list[PartitionVersion]] = {}
@@ -108,6 +108,24 @@ class FalseRefusals(BaseChecker):
             self._check(event, event.error)
 
     @handles(OK)
+    def _on_success(self, event: ev.KafkaOperation) -> None:
+        if event.process in self._invoked:
+            self._lasting.take_success(self._invoked[event.process])
+
+    @handles()
+    def _on_end(self, _: ev.QuietEnd) -> None:
+        for subject, failures in self._lasting.subjects():
+            self.compared(LASTING)
+            if failures:
+                first, last = failures[0], failures[-1]
+                what = (
+                    f"{f'{subject.f} {subject.key}'.rstrip()} has failed {len(failures)} times since "
+                    f"{seconds(first.invocation.time_us)} without a success, the last time with {last.error}"
+                )
+                shown = first.invocation.index, last.completion.index
+                self.report_unrecovered(LASTING, what, *shown, key=subject.key or None, cause=self._lasting.cause(last))
+
+    @handles(OK)
     def _on_partial_success(self, event: ev.CommitOffsets | ev.ShareAcknowledge) -> None:
         for part, error in (event.refused if isinstance(event, ev.CommitOffsets) else event.errors).items():
             self._check(event, error, part)
@@ -120,18 +138,20 @@ class FalseRefusals(BaseChecker):
         invocation = self._invoked[completion.process]
         request = FailedRequest(self.header, self.state, self._versions, invocation, completion, error, part)
         self.compared(FALSE_REFUSAL)
+        if part is None:
+            self._lasting.take_failure(request)
         if isinstance(completion, ev.Produce) and error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
             self._check_sequence(request, completion)
-        elif error in _FACT_OF:
+        elif error in FACT_OF:
             self._check_fact(request)
-        elif request.has_healthy_nodes and not _is_excepted(request):
+        elif request.has_healthy_nodes and not is_excepted(request):
             if has_known_timing(self.header):
                 self._report(request, "it was valid, and the nodes that it needs were healthy")
             else:
                 self.withdraw(FALSE_REFUSAL, TIGHT_TIMING)
 
     def _check_fact(self, request: FailedRequest) -> None:
-        if _FACT_OF[request.error].applies(request):
+        if FACT_OF[request.error].applies(request):
             return
         # A broker records no decision about a resource without ACLs.
         if request.error in DENIALS and self.header.properties.get("allow.everyone.if.no.acl.found") != "true":
@@ -152,10 +172,3 @@ class FalseRefusals(BaseChecker):
         name = f"{completion.f} {request.key}".rstrip()
         message = f"At {seconds(completion.time_us)} a client's {name} failed with {request.error}, although {although}"
         self.report(FALSE_REFUSAL, message, completion, (request.invocation.index,), cause=cause)
-
-
-def _is_excepted(request: FailedRequest) -> bool:
-    return any(
-        request.error in errors and isinstance(request.invocation, operations) and applies(request)
-        for errors, applies, operations in WITHOUT_FAULT
-    )

@@ -21,11 +21,15 @@ _SHORT_LIMIT_US = 200_000
 
 
 class Allowance(NamedTuple):
-    """These operations may fail with these errors, if `applies` says so."""
+    """These operations may fail with these errors, if `applies` says so.
+
+    may_last: that can go on for ever in a cluster that works, or `applies` finds the state that another rule ends.
+    """
 
     errors: tuple[str, ...]
     applies: Callable[[FailedRequest], bool]
     operations: type[ev.KafkaOperation] | UnionType = ev.KafkaOperation
+    may_last: bool = False
 
 
 def _is_of_membership(_: FailedRequest) -> bool:
@@ -173,15 +177,17 @@ def _may_have_resigned(request: FailedRequest) -> bool:
 DENIALS = tuple(f"{kind}_AUTHORIZATION_FAILED" for kind in ("TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"))
 #: How a wait can end. A client whose own request timeout is the shortest closes the connection.
 _TIMEOUTS = ("TIMED_OUT", "REQUEST_TIMED_OUT", "DISCONNECTED")
-_SILENCE = (*_TIMEOUTS, "NEVER_SENT")
+SILENCE = (*_TIMEOUTS, "NEVER_SENT")
 _MOVED = ("NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_COORDINATOR")
 _UNAVAILABLE = (
     *("COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"),
     *("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
 )
-_OF_MEMBERS = (
-    *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH"),
-    *("FENCED_MEMBER_EPOCH", "UNRELEASED_INSTANCE_ID", "INCONSISTENT_GROUP_PROTOCOL", "GROUP_MAX_SIZE_REACHED"),
+_OF_STALE_MEMBERS = (
+    *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "FENCED_MEMBER_EPOCH"),
+)
+_OF_UNFIT_MEMBERS = (
+    *("FENCED_INSTANCE_ID", "UNRELEASED_INSTANCE_ID", "INCONSISTENT_GROUP_PROTOCOL", "GROUP_MAX_SIZE_REACHED"),
     *("INVALID_SESSION_TIMEOUT", "UNSUPPORTED_ASSIGNOR", "UNSUPPORTED_VERSION", "INVALID_GROUP_ID"),
 )
 _OF_PRODUCERS = (
@@ -211,25 +217,42 @@ FACTS = (
     Allowance(("NON_EMPTY_GROUP", "GROUP_SUBSCRIBED_TO_TOPIC"), facts.may_have_members),
     Allowance(("GROUP_ID_NOT_FOUND",), facts.may_be_unknown_group),
 )
+FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
 #: A fault on a needed node explains any other error. Without one, these exceptions remain.
 WITHOUT_FAULT = (
     Allowance(("TIMED_OUT", "NEVER_SENT"), _waits_for_clients, _Member | ev.InitTransactions),
-    Allowance(("NEVER_SENT",), facts.may_be_missing, ev.AlterShareOffsets),  # The request needs the topic's id.
-    Allowance(_OF_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets),
-    Allowance(_OF_PRODUCERS, _is_of_producer, ev.TransactionalOperation),
-    Allowance(("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *_SILENCE), _is_of_voters, _VoterChange),
+    # The request needs the topic's id.
+    Allowance(("NEVER_SENT",), facts.may_be_missing, ev.AlterShareOffsets, may_last=True),
+    Allowance(_OF_STALE_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets),
+    Allowance(_OF_UNFIT_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets, may_last=True),
+    Allowance(_OF_PRODUCERS, _is_of_producer, ev.TransactionalOperation, may_last=True),
+    Allowance(
+        ("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *SILENCE),
+        _is_of_voters,
+        _VoterChange,
+        may_last=True,
+    ),
     Allowance(("NOT_LEADER_OR_FOLLOWER",), _may_have_resigned, _VoterChange),
-    Allowance(("INVALID_UPDATE_VERSION",), _is_of_levels, ev.UpdateFeature),
-    Allowance(("DISCONNECTED",), _may_have_dead_connection),
+    Allowance(("INVALID_UPDATE_VERSION",), _is_of_levels, ev.UpdateFeature, may_last=True),
+    Allowance(("DISCONNECTED",), _may_have_dead_connection, may_last=True),
     Allowance(("TIMED_OUT",), _has_short_limit),
-    Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _may_lack_leader),
+    Allowance((*SILENCE, *_MOVED, *_UNAVAILABLE), _may_lack_leader, may_last=True),
     # A commit that times out at its coordinator gets COORDINATOR_NOT_AVAILABLE.
-    Allowance((*_TIMEOUTS, "COORDINATOR_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"), _may_wait_for_fetch),
-    Allowance(("REQUEST_TIMED_OUT",), _may_wait_for_followers, ev.DeleteRecords),
-    Allowance(("NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "TIMED_OUT"), _may_be_loading),
-    Allowance((*_SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
-    Allowance(_MOVED, _may_have_old_leader),
-    Allowance((*_OF_LOCKS, *_MOVED), facts.may_have_lost_lock, ev.ShareAcknowledge),
-    Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
-    Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch),
+    Allowance((*_TIMEOUTS, "COORDINATOR_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"), _may_wait_for_fetch, may_last=True),
+    Allowance(("REQUEST_TIMED_OUT",), _may_wait_for_followers, ev.DeleteRecords, may_last=True),
+    Allowance(("NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "TIMED_OUT"), _may_be_loading, may_last=True),
+    Allowance((*SILENCE, *_MOVED, *_UNAVAILABLE), _repeats_heartbeat, ev.SharePoll),
+    Allowance(_MOVED, _may_have_old_leader, may_last=True),
+    Allowance((*_OF_LOCKS, *_MOVED), facts.may_have_lost_lock, ev.ShareAcknowledge, may_last=True),
+    Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic, may_last=True),
+    Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch, may_last=True),
 )
+
+
+def is_excepted(request: FailedRequest, for_good: bool = False) -> bool:
+    """Whether healthy nodes may answer a request with its error. for_good: also if that happens again and again."""
+    return any(
+        request.error in errors and isinstance(request.invocation, operations) and applies(request)
+        for errors, applies, operations, may_last in WITHOUT_FAULT
+        if may_last or not for_good
+    )

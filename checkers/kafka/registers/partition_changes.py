@@ -9,20 +9,20 @@ of a loss late, so that counts until the broker has registered again and accepte
 takes their place. That needs `unclean.leader.election.enable` (Kafka's PartitionReassignmentRevert).
 
 *MetadataChangeRequested.* A leader is replaced for the same reasons, on a request for an election, or by the preferred
-replica if automatic balancing is on. A plugin may prefer any replica.
+replica if automatic balancing is on. Another replica needs the decision of a plugin's `choose_leader`.
 """
 
 from collections import defaultdict
 from collections.abc import Iterator
-from itertools import takewhile
+from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.registers.refusals import Attempt, ServerAttempts
-from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.change_decisions import ADD_FOLLOWER, CHOOSE_LEADER, REMOVE_FOLLOWER, has_chosen
+from fencepost.checkers.state.lost_brokers import LostBrokers
 from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, split_partition, topic_of
 
 _BALANCING = "auto.leader.rebalance.enable"
@@ -44,34 +44,31 @@ class Change(NamedTuple):
 
 
 class PartitionChanges:
-    """Explains the changes of a history that has ended.
+    """Explains the changes of a history that has ended."""
 
-    outages: by broker, the indexes of the events at which it lost its registration or a log directory.
-    """
-
-    def __init__(self, state: SharedState, attempts: ServerAttempts, outages: dict[int, list[int]]) -> None:
-        self._state, self._timeline, self._attempts, self._outages = state, state.timeline, attempts, outages
+    def __init__(self, state: SharedState, attempts: ServerAttempts) -> None:
+        self._state, self._timeline, self._attempts = state, state.timeline, attempts
         self._proposals: dict[tuple[str, str, int], list[Attempt]] = defaultdict(list)
         for attempt in attempts.of("alter-partition"):
             request = attempt.request
             self._proposals[request.topic_id, str(request.partition), request.partition_epoch].append(attempt)
 
-    def unexplained(self, change: Change) -> Iterator[str]:
-        """Yield a predicate for each part of the change that nothing explains."""
+    def unexplained(self, change: Change) -> Iterator[tuple[str, str]]:
+        """Yield a predicate for each part of the change that nothing explains, and a plugin's way to decide it."""
         before, after, key = change.before, change.after, key_of(change.partition)
         if after.leader != NO_LEADER and after.leader not in before.isr and after.isr == (after.leader,):
             return  # ElectionIsClean checks it.
         if not self._is_proposed(change):
             for member in after.isr:
                 if member not in before.isr and member != after.leader and not self._is_unclean_revert(change):
-                    yield f"added broker {member} to the ISR of {key}"
+                    yield f"added broker {member} to the ISR of {key}", ADD_FOLLOWER
             for member in before.isr:
                 if member not in after.isr and not self._must_leave(change, member):
-                    yield f"removed broker {member} from the ISR of {key}"
+                    yield f"removed broker {member} from the ISR of {key}", REMOVE_FOLLOWER
         if before.leader not in (NO_LEADER, after.leader) and not (
             self._must_leave(change, before.leader) or self._is_election_due(change)
         ):
-            yield f"replaced broker {before.leader} as the leader of {key}"
+            yield f"replaced broker {before.leader} as the leader of {key}", CHOOSE_LEADER
 
     def _is_proposed(self, change: Change) -> bool:
         before, after, key = change.before, change.after, key_of(change.partition)
@@ -108,49 +105,33 @@ class PartitionChanges:
     def _must_leave(self, change: Change, member: int) -> bool:
         if member in change.lost or member not in change.after.replicas:
             return True
+        lost = LostBrokers(self._timeline.header, self._timeline, self._state.metadata, change.event, change.partition)
         if not self._is_on_zookeeper(change):
-            return self._is_lost_in_later_batch(change, member)
+            return lost.is_lost_in_later_batch(member)
         # These take several writes, and the ISR's comes first.
         if member in change.before.removing or (member in change.before.adding and self._asked(change, ev.Reassign.F)):
             return True
         topic = topic_of(change.partition)
         deletions = (one for one in self._attempts.of(ev.DeleteTopic.F, change.event.index) if one.request.key == topic)
-        return any(not one.is_refused for one in deletions) or self._was_lost(change, member)
-
-    def _is_lost_in_later_batch(self, change: Change, member: int) -> bool:
-        """Whether the broker's own record did not fit into this batch. The next one may never be committed."""
-        if not is_full_batch(self._timeline.header, change.event):
-            return False
-        place = change.event.end_offset, change.event.leader_epoch
-        writes = self._timeline.all(ev.MetadataWrite)
-        moments = [(one.node, one.time_us) for one in writes if (one.end_offset, one.controller_epoch) == place]
-        records = (record for one in writes if (one.node, one.time_us) in moments for record in one.records)
-        return any(fields.get("broker_id") == member for _, fields in records)
-
-    def _was_lost(self, change: Change, broker: int) -> bool:
-        """Whether a ZooKeeper-mode controller can have learned of a loss of the broker since it joined this ISR."""
-        now, view = change.event.index, self._state.metadata
-        shutdowns = (one for one in self._attempts.of("controlled-shutdown", now) if not one.is_refused)
-        starts = [
-            *self._outages.get(broker, ()),
-            *(one.request.index for one in shutdowns if one.request.from_ == broker),
-        ]
-        start = max((index for index in starts if index <= now), default=None)
-        if start is None:
-            return False
-        back = next((index for index, brokers in view.registered.items() if index > start and broker in brokers), NOW)
-        known = next(iter(self._timeline.later(back, ev.UpdateAccepted, node=broker)), None)
-        earlier = (one for one in reversed(view.states[change.partition]) if one[0] < now)
-        joined = min((index for index, _ in takewhile(lambda one: broker in one[1].isr, earlier)), default=-1)
-        return known is None or known.index > joined
+        shutdowns = self._attempts.of("controlled-shutdown", change.event.index)
+        return any(not one.is_refused for one in deletions) or lost.was_lost(
+            member, (one.request for one in shutdowns if not one.is_refused)
+        )
 
     def _is_election_due(self, change: Change) -> bool:
         header = self._timeline.header
-        if change.after.leader not in (change.after.replicas if header.plugins else change.after.replicas[:1]):
+        if change.after.leader not in change.after.replicas[:1] and not self._is_chosen(change):
             return False
         own = (event.properties.get(_BALANCING) for event in self._timeline.all(ev.NodeConfigured))
         is_automatic = str(header.properties.get(_BALANCING, "true")).lower() == "true" or "true" in own
         return is_automatic or self._asked(change, ev.ElectLeader.F)
+
+    def _is_chosen(self, change: Change) -> bool:
+        """Whether a plugin's change has chosen the new leader since that last led the partition."""
+        now, leader = change.event.index, change.after.leader
+        states = pairwise(self._state.metadata.states[change.partition])
+        since = max((index for (_, led), (index, _) in states if led.leader == leader and index < now), default=-1)
+        return has_chosen(self._timeline, key_of(change.partition), leader, since, now)
 
     def _asked(self, change: Change, api: str) -> bool:
         key, now = key_of(change.partition), change.event.index
@@ -160,8 +141,3 @@ class PartitionChanges:
             and self._attempts.may_have_written(one, change.event)
             for one in self._attempts.of(api, now)
         )
-
-
-def is_full_batch(header: Header, batch: ev.MetadataApplied) -> bool:
-    """Whether a KRaft controller may have written the rest of its decision in a further batch."""
-    return len(batch.records) >= int(header.properties.get("fencepost.controller.max.records.per.batch", 10_000))

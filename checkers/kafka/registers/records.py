@@ -12,7 +12,6 @@ the number of partitions of an internal topic, both as configured, fencing, and 
 election, a controlled shutdown or a feature level must be committed when its response leaves the controller.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import cached_property
 from types import MappingProxyType
@@ -23,21 +22,22 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.registers.defaults import configured_counts
-from fencepost.checkers.kafka.registers.partition_changes import Change, PartitionChanges, is_full_batch
+from fencepost.checkers.kafka.registers.partition_changes import Change, PartitionChanges
 from fencepost.checkers.kafka.registers.refusals import ServerAttempts
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, CAUSED
 from fencepost.checkers.kafka.registers.znodes import is_known_znode
 from fencepost.checkers.policy.causes import QUORUM_WIPED
+from fencepost.checkers.state.change_decisions import CHOOSE_LEADER, has_chosen, public_instead
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
+from fencepost.checkers.state.lost_brokers import is_full_batch
 from fencepost.checkers.state.metadata_view import NO_LEADER, Changes, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, split_partition, topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 
 #: The records that `writes` and `partition_changes` explain.
@@ -79,9 +79,6 @@ class RequestedRecords(BaseChecker):
         self._records: list[_Record] = []
         self._changes: list[Change] = []
         self._marks: list[tuple[ev.ZkCommitted, str]] = []
-        self._outages: dict[int, list[int]] = defaultdict(list)
-        #: broker -> the (topic id, index) of its replicas that are committed as offline
-        self._offline: dict[int, set[tuple[str, str]]] = {}
         self._claim: ev.ControllerClaimed | None = None
         self._first_batch: Event | None = None
         self._is_finished = False
@@ -101,12 +98,6 @@ class RequestedRecords(BaseChecker):
             self._claim = claim
 
     @handles()
-    def _on_fault(self, fault: ev.Injected) -> None:
-        if fault.error is None and has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY):
-            for node in fault.nodes:
-                self._outages[node].append(fault.index)
-
-    @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         view = self.state.metadata
         if not view.new_records or not self._has_one_log():
@@ -115,12 +106,6 @@ class RequestedRecords(BaseChecker):
         self.compared(CAUSED, len(view.new_records))
         is_copy = self._is_copy()
         for _, kind, fields in view.new_records:
-            if kind == "UnregisterBrokerRecord":
-                self._outages[fields["broker_id"]].append(event.index)
-            elif kind == "OfflineReplicasRecord":
-                self._offline[fields["broker_id"]] = {(topic, str(index)) for topic, index in fields["replicas"]}
-            elif kind == "RegisterBrokerRecord" and fields["fenced"]:
-                self._offline.pop(fields["broker_id"], None)
             if kind not in _OF_ENTRIES and not (is_copy and kind == "ProducerIdsRecord"):
                 self._records.append(_Record(event, kind, fields))
         if view.changes is not None and not is_copy:
@@ -133,17 +118,13 @@ class RequestedRecords(BaseChecker):
         return self.state.metadata.new_records[-1][2].get("zk_migration_state") == _HANDOVER
 
     def _changes_of(self, event: ev.MetadataApplied, changes: Changes) -> Iterator[Change]:
-        brokers = self.state.metadata.brokers
+        view = self.state.metadata
         for one in changes.partitions:
             before, after = one.before, one.after
             if before and after and (before.isr, before.leader) != (after.isr, after.leader):
-                replica = after.topic_id, split_partition(key_of(one.partition))[1]
-                lost = frozenset(
-                    member
-                    for member in (*before.isr, before.leader)
-                    if member not in brokers or not brokers[member].eligible or replica in self._offline.get(member, ())
-                )
-                allows_unclean = self.state.metadata.is_on(topic_of(one.partition), "unclean.leader.election.enable")
+                members = *before.isr, before.leader
+                lost = frozenset(member for member in members if not view.is_usable(member, one.partition))
+                allows_unclean = view.is_on(topic_of(one.partition), "unclean.leader.election.enable")
                 yield Change(event, one.partition, before, after, lost, allows_unclean)
 
     @handles()
@@ -173,10 +154,10 @@ class RequestedRecords(BaseChecker):
             if not self._has_cause(record):
                 fields = ", ".join(f"{name}={value}" for name, value in record.fields.items() if value is not None)
                 self._report(record.event, f"wrote {record.kind}({fields})")
-        partitions = PartitionChanges(self.state, self._attempts, self._outages)
+        partitions = PartitionChanges(self.state, self._attempts)
         for change in self._changes:
-            for what in partitions.unexplained(change):
-                self._report(change.event, what, key_of(change.partition))
+            for what, decision in partitions.unexplained(change):
+                self._report(change.event, what, key_of(change.partition), public_instead(self.header, decision))
         for event, topic in self._marks:
             deletions = self._attempts.of(ev.DeleteTopic.F, event.index)
             if not any(one.request.key == topic and not one.is_refused for one in deletions):
@@ -251,11 +232,11 @@ class RequestedRecords(BaseChecker):
         # ZooKeeper has no state for a partition until one of its replicas is alive.
         return self.state.faults.end is not None and not self.state.faults.failed
 
-    def _report(self, event: Event, what: str, key: str | None = None) -> None:
+    def _report(self, event: Event, what: str, key: str | None = None, advice: str = "") -> None:
         self.report(
             CAUSED,
             f"At {seconds(event.time_us)} a committed change {what}, but that is no duty of the cluster. No request "
-            "had asked for it, or each was refused",
+            f"had asked for it, or each was refused{advice}",
             event,
             key=key,
             against=self.state.last_committed(key, event.index) if key and "-" in key else None,
@@ -283,6 +264,8 @@ class RequestedRecords(BaseChecker):
                 f"At {seconds(response.time_us)} controller {response.node} answered the {request.api} request of node "
                 f"{request.from_} with {what}, but no committed record makes that change"
             )
+            if request.api == ev.ElectLeader.F:
+                message += public_instead(self.header, CHOOSE_LEADER)
             self.report(ACKNOWLEDGED, message, response, (request.index,))
 
     def _answer(self, request: ev.ControllerRequest, response: ev.ControllerResponse) -> tuple[str, bool] | None:
@@ -341,11 +324,13 @@ class RequestedRecords(BaseChecker):
         )
 
     def _has_election(self, request: ev.ControllerRequest) -> bool:
-        """Whether the partition has had a leader of the requested kind since the request."""
-        view, is_any = self.state.metadata, request.election_type.lower() != "preferred" or self.header.plugins
+        """Whether the partition has had a leader since the request: of the requested kind, or a change's choice."""
+        view, key = self.state.metadata, f"{request.key}-{request.partition}"
+        is_any = request.election_type.lower() != "preferred"
         for topic_id in view.ids_of(str(request.key)):
-            for index, state in reversed(view.states.get(identity(f"{request.key}-{request.partition}", topic_id), ())):
-                if state.leader != NO_LEADER and (is_any or state.leader == state.replicas[0]):
+            for index, state in reversed(view.states.get(identity(key, topic_id), ())):
+                is_chosen = has_chosen(self.state.timeline, key, state.leader, request.index, index)
+                if state.leader != NO_LEADER and (is_any or is_chosen or state.leader == state.replicas[0]):
                     return True
                 if index < request.index:
                     break

@@ -3,7 +3,8 @@
 Each rule is checked immediately, even if no record is lost later.
 
 *AnsweredOnceCommitted.* Example: broker 1 acknowledges "p1-7" at offset 9 of orders-0 while its high watermark is 9. If
-it dies now, no other replica has the record. For an offset commit, the high watermark of any replica counts.
+it dies now, no other replica has the record. A retry must wait too. For an offset commit, the high watermark of any
+replica counts.
 
 *OnlyCommittedRead.* Example: a poll returns offset 9 of orders-0, but no replica's high watermark was ever above 9. The
 next leader may write another record there.

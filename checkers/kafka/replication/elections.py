@@ -1,4 +1,4 @@
-"""ElectionIsClean: the controller elects a replica outside the ISR only if it was told to.
+"""ElectionIsClean: the controller elects a replica outside the ISR only if it was told to, and has no better one.
 
 The checker follows the committed metadata, `state.metadata`, whose `changes` are those of the current event. A new
 leader is legal unless `Election.is_unclean` holds. Then one of the exceptions below must apply.
@@ -6,6 +6,9 @@ A partition's `key` is `orders-0`; its `name` also has the topic id.
 
 *ElectionIsClean.* Example: the ISR of orders-0 is [1], and broker 1 shuts down. The controller elects broker 2. No
 other rule notices that, unless broker 2 lacks a committed record just then.
+
+*ElectionIsClean.* No request and no setting allows it while there is a clean candidate: a member of the ISR or an
+eligible leader replica whose broker is not lost, in the sense of MetadataChangeRequested.
 
 *ElectionIsClean.* Kafka also elects an eligible leader replica, the last known leader if there is no other candidate
 (KIP-966), and a replica whose entry into the ISR completes a reassignment.
@@ -32,7 +35,8 @@ from fencepost.histories.text.durations import seconds
 
 CLEAN_ELECTION = Rule(
     "ElectionIsClean",
-    "A partition's new leader comes from its ISR, unless a request or a setting allows an unclean election.",
+    "A partition's new leader comes from its ISR, unless no member is left, and a request or a setting allows an "
+    "unclean election.",
     "KIP-106, KIP-460",
     kind=MECHANISM,
     layer=Layer.REPLICATION,
@@ -83,26 +87,34 @@ class Elections(BaseChecker):
 
     def _check(self, event: ev.MetadataApplied, name: str, before: PartitionMetadata, election: Election) -> None:
         self.compared(CLEAN_ELECTION)
+        if not election.is_unclean:
+            return
         key, leader = key_of(name), election.leader
-        if not election.is_unclean or name in self._may_be_unclean or self._is_last_resort(name, before, leader):
+        if candidates := self.state.ledger.preconditions.passed_over(name, election):
+            why = f"Broker {candidates[0]} was a clean candidate, so nothing could allow an unclean election"
+        elif self._is_last_resort(name, before, leader) or self._is_allowed(name, election):
             return
-        # The clients' requests for an unclean election: one that was under way, and earlier ones without an answer.
-        certain, indeterminate = self.state.requests.unclean_election(key, election)
-        if certain is not None:
-            return
-        forwarded = self.state.requests.forwarded
-        unanswered = [forwarded(ev.ElectLeader.F, request.invoked, request.attempts) for request in indeterminate]
-        if self._late_elections.explain(unanswered, key, election.offset) is not None:
-            return
+        else:
+            why = "No request and no setting allowed an unclean election"
         self.report(
             CLEAN_ELECTION,
             f"At {seconds(event.time_us)} broker {leader} was elected the leader of {key} in epoch "
-            f"{election.leader_epoch}, but the ISR was {list(before.isr)}. No request and no setting allowed an "
-            "unclean election",
+            f"{election.leader_epoch}, but the ISR was {list(before.isr)}. {why}",
             event,
             key=key,
             against=self.state.last_committed(key, event.index),
         )
+
+    def _is_allowed(self, name: str, election: Election) -> bool:
+        if name in self._may_be_unclean:
+            return True
+        # The clients' requests for an unclean election: one that was under way, and earlier ones without an answer.
+        certain, indeterminate = self.state.requests.unclean_election(key_of(name), election)
+        if certain is not None:
+            return True
+        forwarded = self.state.requests.forwarded
+        unanswered = [forwarded(ev.ElectLeader.F, request.invoked, request.attempts) for request in indeterminate]
+        return self._late_elections.explain(unanswered, key_of(name), election.offset) is not None
 
     def _is_last_resort(self, name: str, before: PartitionMetadata, leader: int) -> bool:
         """Whether the new leader was the last known leader, and no candidate is left.

@@ -7,6 +7,11 @@ disk faults are those after which it has not grown back to its former `end`.
 *OnlyInSyncReplicasJoin.* Example: leader 1 has the high watermark 10 and proposes broker 3, whose log ends at 4.
 Usually broker 3 catches up before this causes harm.
 
+*OnlyLaggingReplicasLeave.* Example: broker 2 is cut off, and leader 1 proposes the ISR {1}, although the last fetch of
+broker 3 was at the end of the log. The lag follows from the fetches that the leader has processed, and from its own
+wall clock, so the rule holds during every fault. A plugin's change may decide otherwise, in `is_lagging` or
+`isr_without`.
+
 *IsrNeverEmpty.* Example: the last member of the ISR is fenced, and the ISR becomes {}. Now no broker can be elected
 cleanly.
 
@@ -34,6 +39,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.state.change_decisions import REMOVE_FOLLOWER, public_instead
 from fencepost.checkers.state.metadata_view import PartitionChange, identity
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -65,6 +71,14 @@ IN_SYNC = Rule(
     " leader's epoch.",
     "KAFKA-7128",
     assumes=INTACT_RECORDS,
+    kind=MECHANISM,
+    layer=Layer.REPLICATION,
+)
+LAGGING = Rule(
+    "OnlyLaggingReplicasLeave",
+    "A leader proposes to remove a member from the ISR only if that has not caught up for `replica.lag.time.max.ms`.",
+    "manual",
+    assumes=(),
     kind=MECHANISM,
     layer=Layer.REPLICATION,
 )
@@ -124,7 +138,7 @@ class IsrMembership(BaseChecker):
 
     name = "isr-membership"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (ONE_LEADER, LEADER_IN_ISR, IN_SYNC, NEVER_EMPTY, FENCED, UNCLEAN, SUPERSET, COMPARED)
+    rules = (ONE_LEADER, LEADER_IN_ISR, IN_SYNC, LAGGING, NEVER_EMPTY, FENCED, UNCLEAN, SUPERSET, COMPARED)
     due = MappingProxyType({ONE_LEADER: ev.LeaderStart})
     is_local = True
     needs = frozenset({"metadata-applied"})
@@ -151,6 +165,7 @@ class IsrMembership(BaseChecker):
             key = (partition.name, event.leader_epoch, event.partition_epoch)
             self._proposals.setdefault(key, []).append(event)
             self._in_sync(partition, event)
+            self._check_removals(event)
         self._check_superset(partition, event)
 
     # --- leaders --------------------------------------------------------------------------------------------------
@@ -235,6 +250,21 @@ class IsrMembership(BaseChecker):
                     partition.key,
                     details=Details(nodes=(node,)),
                 )
+
+    def _check_removals(self, event: ev.IsrProposed) -> None:
+        if event.removed:
+            self.compared(LAGGING, len(event.removed))
+        for member, behind_us in self.state.ledger.preconditions.removed_in_sync(event).items():
+            state = f"had caught up {seconds(behind_us)} before" if behind_us else "was not behind"
+            self.report(
+                LAGGING,
+                f"Broker {event.node}, the leader of {event.key} in epoch {event.leader_epoch}, proposed to remove "
+                f"broker {member} from the ISR at {seconds(event.time_us)}, but that replica {state}. "
+                f"replica.lag.time.max.ms allows {seconds(event.max_lag_us)}"
+                f"{public_instead(self.header, REMOVE_FOLLOWER)}",
+                event,
+                details=Details(nodes=(member,)),
+            )
 
     # --- the controller's committed ISR ---------------------------------------------------------------------------
 

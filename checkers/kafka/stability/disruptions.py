@@ -14,7 +14,8 @@ heartbeat interval, or if the run simulates processing times: an overloaded clus
 expulsion of a group's member that may still be asking an unsettled broker for its coordinator, or whom an ACL does not
 allow to ask.
 
-*NoNeedlessDisruption.* Preferred elections, reassignments and requested changes are allowed.
+*NoNeedlessDisruption.* Of a partition, it checks only that no settled follower falls behind. MetadataChangeRequested,
+ElectionIsClean and OnlyLaggingReplicasLeave check the changes of its leader and ISR, during faults too.
 """
 
 from collections.abc import Collection
@@ -36,7 +37,7 @@ from fencepost.histories.text.durations import seconds
 
 NEEDLESS = timed_rule(
     "NoNeedlessDisruption",
-    "Without a fault that explains it, no member, broker, session, leader or controller is "
+    "Without a fault that explains it, no member, broker, session, quorum leader or controller is "
     "expelled, fenced or deposed.",
     kind=MECHANISM,
     layer=Layer.METADATA,
@@ -192,21 +193,15 @@ class Disruptions(BaseChecker):
             self.compared(NEEDLESS)
 
     def _on_partition(self, event: Event, change: PartitionChange) -> None:
+        """Check why a follower fell behind. Its removal is then right, so no rule about the removal can object."""
         before, after = change.before, change.after
-        if before is None or after is None or before.leader < 0:
+        if before is None or after is None or before.leader < 0 or after.leader != before.leader:
             return
         removed = [member for member in before.isr if member not in after.isr and member in after.replicas]
-        is_deposed = after.leader != before.leader and after.leader != after.replicas[0]
-        if not (removed or is_deposed) or self._is_requested(change):
+        if not removed or self._is_requested(change):
             return
         name = key_of(change.partition)
         timeouts = (*self._of_controller, "replica")
-        if is_deposed and self._is_settled(event, before.leader):
-            self._report(
-                event, f"broker {before.leader} lost the leadership of {name}", before.leader, timeouts=timeouts
-            )
-        elif is_deposed:
-            self.compared(NEEDLESS)
         for member in removed:
             if self._is_settled(event, before.leader, member, parts=("replicas",)):
                 self._report(event, f"broker {member} was removed from the ISR of {name}", member, timeouts=timeouts)

@@ -13,7 +13,6 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import timed_rule
-from fencepost.checkers.policy.causes import MOVED_CLOCK
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -79,8 +78,7 @@ class Timeouts(BaseChecker):
     def _on_isr_proposed(self, event: ev.IsrProposed) -> None:
         """Check that a new leader waits for replica.lag.time.max.ms before it removes a follower from the ISR.
 
-        Only followers that have been in the ISR since the leader epoch began are checked. Kafka measures lag with the
-        wall clock, so an early removal is counted as not checked if a fault has moved the leader's clock.
+        Only followers that have been in the ISR since the leader epoch began are checked, by the leader's wall clock.
         """
         timeline, node, key = self.state.timeline, event.node, event.key
         start = timeline.last(event.index, ev.LeaderStart, node=node, key=key)
@@ -90,20 +88,25 @@ class Timeouts(BaseChecker):
         removed = set(start.isr).intersection(*isrs).difference(event.isr)
         if not removed:
             return
-        clocks, timeout_us = self.state.faults.clocks.until_us, self.header.timing["replica_lag_time_max_us"]
-        if event.time_us - start.time_us < timeout_us and clocks.get(node, -1) >= start.time_us:
-            self.skip(EARLY, MOVED_CLOCK)
-        else:
-            self._check(event, f"{sorted(removed)} from the ISR of {key}", timeout_us, ev.LeaderStart, key)
+        timeout_us = self.header.timing["replica_lag_time_max_us"]
+        ahead_us = self.state.clocks.longest_age_us(start, event) - (event.time_us - start.time_us)
+        self._check(event, f"{sorted(removed)} from the ISR of {key}", timeout_us, ev.LeaderStart, key, ahead_us)
 
     def _check(
-        self, event: ev.Observation, who: str, timeout_us: int, role: type[ev.Observation], key: str | None = None
+        self,
+        event: ev.Observation,
+        who: str,
+        timeout_us: int,
+        role: type[ev.Observation],
+        key: str | None = None,
+        ahead_us: int = 0,
     ) -> None:
+        """ahead_us: what the node's clock has gained since it took that role."""
         began = self.state.timeline.last(event.index, role, node=event.node, key=key)
         self.compared(EARLY)
-        if began is not None and event.time_us - began.time_us < timeout_us:
+        if began is not None and (waited_us := event.time_us - began.time_us + ahead_us) < timeout_us:
             message = (
                 f"At {seconds(event.time_us)} node {event.node} expelled {who}, only "
-                f"{seconds(event.time_us - began.time_us)} after it took over. The timeout is {seconds(timeout_us)}"
+                f"{seconds(waited_us)} after it took over. The timeout is {seconds(timeout_us)}"
             )
             self.report(EARLY, message, event, (began.index,))

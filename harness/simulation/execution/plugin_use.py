@@ -97,6 +97,7 @@ def plugins_in_header(
         plugins=[plugin.to_data() for plugin in given.plugins],
         calls_of_changes=activity.calls,
         different_answers=activity.differences,
+        private_overrides=[method for plugin in given.plugins for method in plugin.contents.private_overrides],
         waived_rules=waived_rules(given.plugins),
         plugin_faults={name: list(parts.values()) for name, parts in occurrences.items()},
         is_one_of_many=is_one_of_many,

@@ -83,7 +83,7 @@ def unclean_election(bug):
     history.sees_isr(1, 0, 1, (1, 2))
     history.truncates(3, 1, 0)
     history.add(INVOKE, "elect-leader", process=7, key=KEY, value={"election_type": "unclean"})
-    history.commit(history.change((3,), 3))
+    history.elects_uncleanly(3)
     history.leads(3, 1, (3,), partition_epoch=2)
     return history.with_bug(bug, 3, 1)
 
@@ -335,17 +335,36 @@ def own_timeout(bug):
     return checked(history.header, history.events, "timeouts")
 
 
-@scenario(causes.MOVED_CLOCK, "NoEarlyTimeout")
+def leads_alone(history: WrittenHistory, leader: int, epoch: int, at_us: int) -> None:
+    history.state(leader, "leader", epoch, at_us=at_us)
+    history.state(leader, "resigned", epoch, leader=leader, at_us=at_us + SECOND)
+
+
+@scenario(causes.MOVED_CLOCK, "StaleLeaderBoundedTime")
 def moved_clock(bug):
-    """A leader drops a follower at once. Beside: another broker does. After: it does so again in its next epoch."""
-    history = Cluster(timing={"replica_lag_time_max_us": SECOND})
-    history.add(FAULT, "clock-jump", value={"nodes": [1], "offset_us": SECOND})
-    history.proposes(1, 0, 0, (1, 2), (0, 1))
+    """A leader without fetches resigns late. Beside: another voter does. After: its next process does."""
+    history = WrittenHistory()
+    history.fault("clock-drift", {"nodes": [1], "rate_ppm": -900_000, "duration_us": 2 * SECOND}, at_us=0)
+    leads_alone(history, 1, 5, 1)
+    history.observe("node-started", 1, at_us=8 * SECOND)
     if bug is not None:
-        leader = 2 if bug == BESIDE else 1
-        history.leads(leader, 1, (1, 2, 3))
-        history.proposes(leader, 1, 1, (1, 2), (0, 1))
-    return checked(history.header, history.events, "timeouts")
+        leads_alone(history, 2 if bug == BESIDE else 1, 6, 9 * SECOND)
+    return checked(history.header, history.recorder.events, "raft-stale-leader")
+
+
+@scenario(causes.NO_CANDIDATE, "LeaderBoundedTime")
+def no_candidate(bug):
+    """No replica may lead. Beside: another partition has an ISR. After: this one gets an eligible leader replica."""
+    history = Cluster(recovery_us=dict.fromkeys(("quorum", "brokers", "replicas", "groups"), SECOND))
+    history.observe("controller-claimed", 101, None, {}, controller_epoch=1)
+    history.commit(history.change((), -1))
+    if bug == BESIDE:
+        history.create("audit", (3,), leader=-1)
+    elif bug == AFTER:
+        history.commit(history.change(eligible_leader_replicas=[2]))
+    history.observe("node-started", 1001, None, None)
+    history.wait(3)
+    return checked(history.header, history.events, "recovery-during-faults")
 
 
 @scenario(causes.WIPED_DISK, "ZkTotalOrder", "ZkCommittedTxnDurable")

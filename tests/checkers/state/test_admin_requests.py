@@ -37,7 +37,7 @@ def test_an_indeterminate_election_needs_a_second_attempt_for_a_second_loss(resu
         assert "LeaderCompleteness" not in history.rules()
         history.dies(leader)
         history.dies(follower)
-        history.commit(history.change((winner,), winner))
+        history.elects_uncleanly(winner)
         history.leads(winner, epoch + 1, (winner,), partition_epoch=2 * epoch + 2)
     assert ("LeaderCompleteness" not in history.rules()) == is_explained
 

@@ -73,7 +73,7 @@ def commit_lost_in_an_unclean_election(is_wrong):
     history.commits(5, (1, 2, 3))
     history.commits(7)
     history.add(INVOKE, "elect-leader", process=9, key=HOME, value={"election_type": "unclean"})
-    history.commit(history.change((3,), 3, topic_id=OFFSETS))
+    history.elects_uncleanly(3, OFFSETS)
     history.coordinates(3, 1, [3])
     history.fetches(-1 if is_wrong else 5, epoch=1)
     return history.checked()

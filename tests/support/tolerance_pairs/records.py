@@ -39,7 +39,7 @@ class Log(Cluster):
         """The broker becomes the only member of the ISR, during a request for an unclean election of that partition."""
         if asked_for is not None:
             self.add(INVOKE, "elect-leader", process=7, key=asked_for, value=UNCLEAN)
-        self.commit(self.change((broker,), broker))
+        self.elects_uncleanly(broker)
         self.leads(broker, epoch, (broker,), self.ends[broker], partition_epoch=99)
 
     def bounces_unseen(self, broker: int, lost_from: int) -> None:

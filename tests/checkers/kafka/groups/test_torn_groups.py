@@ -23,7 +23,7 @@ def after_a_loss(is_compacted: bool = True, is_requested: bool = True) -> Partit
     history.dies(2, lost_from=2, damaged=True)
     if is_requested:
         history.add(INVOKE, "elect-leader", process=9, key=KEY, value={"election_type": "unclean"})
-    history.commit(history.change((2,), 2))
+    history.elects_uncleanly(2)
     history.leads(2, 1, (2,))
     load(history)
     return history

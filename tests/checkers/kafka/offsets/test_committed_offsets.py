@@ -298,7 +298,7 @@ def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bo
     history.dies(2)
     if asked:
         history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
-    history.commit(history.change((3,), 3))
+    history.elects_uncleanly(3)
     history.leads(3, 1, (3,))
     history.fetches(-1, epoch=1)
     assert ("CommittedOffsetReadable" in history.rules()) is not asked
@@ -349,7 +349,7 @@ def test_a_compacted_commit_is_not_required_after_an_expected_loss_of_the_next(
     history.dies(2)
     if asked:
         history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
-    history.commit(history.change((3,), 3))
+    history.elects_uncleanly(3)
     history.leads(3, 1, (3,))
     history.opened(2, 2)
     history.truncates(2, kept, 1)

@@ -56,6 +56,20 @@ def test_another_batch_of_a_later_epoch_and_a_log_that_begins_at_a_snapshot_are_
     assert history.rules() == []
 
 
+# --- CommittedThroughOwnEpoch -----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("high_watermark", "broken"), [(1, ["CommittedThroughOwnEpoch"]), (2, [])])
+def test_a_leader_commits_an_earlier_batch_only_with_one_of_its_own(high_watermark, broken):
+    history = WrittenHistory()
+    history.append(1, 1, (0, 1, "a"))
+    history.state(1, "leader", 2)
+    history.append(1, 2, (1, 2, "b"))
+    history.append(2, 2, (0, 1, "a"), (1, 2, "b"))
+    history.high_watermark(1, high_watermark, 2, "leader")
+    assert history.rules() == broken
+
+
 # --- MajorityReachedHighWatermark -------------------------------------------------------------------------------------
 
 

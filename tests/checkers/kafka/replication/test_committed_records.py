@@ -94,7 +94,7 @@ def test_the_check_waits_until_the_controller_reports_the_election() -> None:
     history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
     history.dies(1)
     history.leads(3, 1, (3,), partition_epoch=2)
-    history.commit(history.change((3,), 3))
+    history.elects_uncleanly(3)
     assert history.rules() == {}
     assert history.reasons() == ["unclean-election-asked-for"]
 
@@ -205,7 +205,7 @@ def unclean(
         history.add("invoke", "elect-leader", process=7, key=KEY, value={"election_type": "unclean"})
         if answer == FAIL:
             history.completes("elect-leader", KEY, FAIL, process=7)
-    history.commit(history.change((3,), 3, leader_recovery_state="RECOVERING"))
+    history.elects_uncleanly(3, leader_recovery_state="RECOVERING")
     if answer is not None and not asked_first:
         history.add("invoke", "elect-leader", process=7, key=KEY, value={"election_type": "unclean"})
     if answer in (OK, INFO):
@@ -255,7 +255,7 @@ def test_an_unclean_election_does_not_excuse_a_record_that_a_later_one_replaced(
     history.writes(3, 2, "x")
     history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
     history.dies(1)
-    history.commit(history.change((3,), 3))
+    history.elects_uncleanly(3)
     history.leads(3, 3, (3,), partition_epoch=2)
     history.commit(history.change((3,), 3))
     assert "LeaderCompleteness" in history.rules()

@@ -12,7 +12,7 @@ SETTING = "unclean.leader.election.enable"
 
 
 def after_electing(history: PartitionHistory, broker: int, **change: object) -> list[str]:
-    history.commit(history.change((broker,), leader=broker, **change))
+    history.elects_uncleanly(broker, **change)
     return broken_rules(history.header, history.events, Elections)
 
 
@@ -78,3 +78,15 @@ def test_a_replica_may_be_elected_as_it_joins_the_isr(topic_id, partition_epoch,
     proposal = {"topic_id": topic_id, "isr": [1, 2], "maximal": [1, 2]}
     history.about("isr-proposed", 1, proposal, leader_epoch=0, partition_epoch=partition_epoch)
     assert after_electing(history, 2, replicas=[2]) == broken
+
+
+@pytest.mark.parametrize("allowed_by", ["request", "setting"])
+@pytest.mark.parametrize("before", [{"isr": (1,)}, {"isr": (), "eligible_leader_replicas": [1]}])
+@pytest.mark.parametrize(("is_fenced", "broken"), [(True, []), (False, BROKEN)])
+def test_nothing_allows_an_unclean_election_beside_a_clean_candidate(allowed_by, before, is_fenced, broken):
+    history = PartitionHistory(properties={SETTING: str(allowed_by == "setting").lower()})
+    history.commit(history.change(**before))
+    if allowed_by == "request":
+        history.add("invoke", "elect-leader", process=7, key=KEY, value={"election_type": "unclean"})
+    history.commit(history.change((2,), leader=2), history.unfence(1, fenced=is_fenced))
+    assert broken_rules(history.header, history.events, Elections) == broken

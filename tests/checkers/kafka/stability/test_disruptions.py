@@ -79,7 +79,6 @@ DISRUPTIONS: dict[str, tuple[str, int, Callable[[WrittenHistory], object]]] = {
             101, 4, "e", (3, "BrokerRegistrationChangeRecord", {"broker_id": 1, "fenced": True})
         ),
     ),
-    "partition leader": ("kraft", 1, lambda history: change(history, leader=2)),
     "isr member": ("kraft", 2, lambda history: change(history, isr=[3, 1])),
     "group member": ("kraft", 1001, expel),
 }

@@ -45,9 +45,10 @@ def test_a_new_leader_restarts_the_timeout(
     assert broken(history) == ["NoEarlyTimeout"] * is_wrong
 
 
-def test_a_jump_of_the_leaders_clock_explains_an_early_shrink() -> None:
+@ON_TIME_OR_NOT
+def test_a_jump_of_the_leaders_clock_counts_for_as_much_as_it_moved(waited_us: int, is_wrong: bool) -> None:
     history = WrittenHistory(timing=TIMING)
-    history.observe("leader-start", 1, LEADS, key="a-0")
-    history.fault("clock-jump", {"nodes": [1], "offset_us": TIMEOUT_US})
-    history.observe("isr-proposed", 1, {**LEADS, "isr": [1]}, key="a-0")
-    assert broken(history) == []
+    history.observe("leader-start", 1, LEADS, key="a-0", at_us=5)
+    history.fault("clock-jump", {"nodes": [1], "offset_us": waited_us - 2}, at_us=6)
+    history.observe("isr-proposed", 1, {**LEADS, "isr": [1]}, key="a-0", at_us=7)
+    assert broken(history) == ["NoEarlyTimeout"] * is_wrong

@@ -98,7 +98,7 @@ class Logs(PartitionHistory):
         """Broker 3 takes over, without the last record."""
         self.commit(self.change((1, 2), topic_id=self.topic_ids[key]))
         self.add("invoke", "elect-leader", process=9, key=key, value={"election_type": "unclean"})
-        self.commit(self.change((3,), 3, topic_id=self.topic_ids[key]))
+        self.elects_uncleanly(3, self.topic_ids[key])
         self.lengths[key] -= 1
         self.lead(key, 3, 1, [3])
 
