@@ -1,7 +1,7 @@
 """One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
 
 The spec describes the cluster, its faults and its workload. `SpecRun` simulates and checks it, for a single run, a
-campaign and the shrinker alike. `run` is the public function around it.
+campaign and a test alike. `run` is the public function around it.
 """
 
 from typing import TYPE_CHECKING

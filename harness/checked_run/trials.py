@@ -60,7 +60,7 @@ class Trials:
             trial, result = attempt(spec, CheckedExecution.concluded)
             if result is not None:
                 measures = (
-                    measured(result.header, result.events, result.claims) if is_measured and trial.is_whole else {}
+                    measured(result.header, result.events, result.claims) if is_measured and not trial.crash else {}
                 )
                 trial = replace(trial, differs=self._first_missing(result.events) is not None, measures=measures)
             self._made.append(trial)
