@@ -10,7 +10,7 @@ from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import FindingBasis
-from fencepost.harness.checked_run import known_flaws
+from fencepost.harness.checked_run.questions import known_flaws
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
