@@ -11,6 +11,9 @@ True
 
 from enum import Flag, auto
 
+#: The duration of a fault that lasts until the heal. It is just longer than the longest run, so nobody writes it.
+UNTIL_HEALED_US = 86_400_000_001
+
 
 class Trait(Flag):
     """One property of a kind of fault. Combine traits with `|`."""

@@ -22,6 +22,8 @@ class NoteKind(StrEnum):
     EXPECTED_LOSS = "expected-loss"
     #: A fault that was asked for was not injected.
     FAULT_SKIPPED = "fault-skipped"
+    #: The heal ended a fault before its duration was over.
+    FAULT_CUT_SHORT = "fault-cut-short"
     #: A fault lasted its whole duration, because its `until` never came.
     UNTIL_NOT_REACHED = "until-not-reached"
     #: The feed began before its consumers were ready.

@@ -22,16 +22,19 @@ A *schedule* lists the faults to inject in a run. For an introduction, see
 {GRAMMAR}
 ```
 
+- Each word has a meaning, or the line is refused. `the controller` is the active one, and `controller` is any.
 - Without `from` or `to`, a network fault hits the links to all other nodes. A set that is cut off stays connected
   internally. A minority is the largest one.
 - With `every`, `for` is the length of one occurrence, by default half the interval. Each occurrence chooses its nodes
   and draws its times again. Procedures, applications and stepwise tests have no fixed end, so they need `N times`.
-- `restart` is a `shutdown` for 2 s, and `rolling-restart` takes 3 s per node. With Kafka's timeouts, both take ten
-  times as long.
+- The cluster is up after 2 s, or with Kafka's or your files' timeouts after 20 s. With files and no `--profile`, a
+  given duration shortens that to its first quarter, but not below 2 s. `restart` is a `shutdown` of that length, and
+  `rolling-restart` takes half as much again per node.
 - A line that reaches fewer nodes than it names makes the run UNKNOWN.
 
 All faults end at the *heal*, so that the cluster can recover. `run`, `campaign` and `cluster.run` postpone the heal
-until each line is complete, and refuse a duration that is too short. They do not do that for JSON objects."""
+until each written fault is complete. If you give a duration that is too short, a line is refused. An object then ends
+at the heal, and a note says that it was cut short. So does any fault whose failpoint is reached too late."""
 
 _FILE = """\
 A schedule file is a JSON list of lines or objects:
@@ -46,10 +49,12 @@ Fencepost saves faults in that form. In your own files, you can also use these s
 - Write a target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`. If an earlier fault is named `first`, then
   `"struck first"` is the node that it hit, and `"broker but first"` is any other broker.
 - Write sets and ranges as in a line: `"target": "2 controllers"`, `"duration": "1s..30s"`.
+- `"duration": "until-healed"` is the same as a line without `for`.
 
 A schedule file can also be a JSON object with the list in its `faults` field, like the `spec.json` of a saved run. The
 object's `mode` field selects the type of cluster, and `fencepost run` also uses its [`workload`](operations.md) and
-`duration`. Other fields are treated as comments, except that run settings such as `bug` are rejected."""
+`duration`. Run settings such as `bug` or `seed` are rejected. Fields such as `about` and `comment` are comments, and
+any other field without an effect gets a note."""
 
 _FAULTS = """\
 Every fault accepts the following fields. Any other field is an error, unless the fault's [kind](#kinds) lists it.

@@ -173,9 +173,11 @@ def _exit_code() -> int:
     except click.UsageError as error:
         path = error.ctx.command_path if error.ctx is not None else "fencepost"
         message = error.format_message().rstrip(".")
-        is_of_check = error.ctx is not None and error.ctx.info_name == "check"
-        if is_of_check and isinstance(error, click.NoSuchOption) and error.option_name.startswith(_LIKE_LEVEL):
-            message = f"{error.option_name}: there is no such option; name the isolation level with --level"
+        if isinstance(error, click.NoSuchOption) and error.ctx is not None:
+            if error.ctx.info_name == "check" and error.option_name.startswith(_LIKE_LEVEL):
+                message = f"{error.option_name}: there is no such option; name the isolation level with --level"
+            elif error.ctx.info_name == "replay" and error.option_name == "--bug":
+                message = f"--bug: a replay changes nothing; use `{runnable('fencepost run --schedule RUN_DIR --bug')}`"
         _say(f"{message}{example_for(error, cli)} (see `{runnable(f'{path} --help')}`)")
         return EXIT_BAD_ARGUMENTS
     except click.ClickException as error:

@@ -426,7 +426,7 @@ SIMULATED_CLUSTER = (
         Choice(["campaign", "kafka-timeouts", "kafka-defaults"]),
         "campaign: timeouts are a tenth of Kafka's. kafka-timeouts: the same cluster with Kafka's own timeouts. "
         "kafka-defaults: all of Kafka's defaults, so topics have one replica.",
-        "campaign; with cluster files, Kafka's defaults with all times divided by 10",
+        "campaign; with cluster files, their settings, and without written faults a tenth of their times",
     ),
     *BROKER_SETTINGS,
     ZOOKEEPER_PROPERTIES,

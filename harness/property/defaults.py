@@ -1,11 +1,14 @@
 """The cluster of a property test. By default it is small and runs briefly, because it runs hundreds of times."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, fields
 
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.topics import PARTITIONS
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.validation import targets_of
 
 #: Long enough for two rounds of fencing a broker, moving a leader and recovering.
 DURATION = "4s"
@@ -16,6 +19,8 @@ SIZES = ("brokers", "controllers", "zookeepers", "clients")
 #: The smallest quorum that can fail over, and the sizes that are quorums in each mode.
 QUORUM = 3
 QUORUMS = {"kraft": ("controllers",), "zk": ("zookeepers",), "migration": ("controllers", "zookeepers")}
+#: The chance that a generated example has such a quorum. Shrinking takes it away if the failure does not need it.
+QUORUM_SHARE = 0.85
 TOPICS = ("orders",)
 #: Generated faults and operations start at this time. By then the smallest cluster has its leaders, in both modes.
 BEGIN_US = 1_000_000
@@ -35,6 +40,20 @@ class ClusterSettings:
     def open_quorums(self) -> list[str]:
         """The sizes that the test leaves open, of "controllers" and "zookeepers" as far as the mode has them."""
         return [name for name in QUORUMS[self.spec.mode] if name not in self.given]
+
+    def quorums_for(self, faults: Iterable[Fault]) -> list[str]:
+        """Return the open sizes whose nodes these faults hit. A single controller or server has no successor."""
+        hit: set[str | None] = set()
+        for fault in faults:
+            hit.add("controllers" if fault.kind == "controller-exception" else None)
+            for _, target in targets_of(fault):
+                hit.add(next((name for name in QUORUMS["migration"] if name[:-1] in target["role"]), None))
+                # An id that the small cluster has keeps its meaning.
+                if target.get("id") in Shape(controllers=QUORUM).controller_ids()[1:]:
+                    hit.add("controllers")
+                if target.get("id") in Shape(zookeepers=QUORUM).zookeeper_ids()[1:]:
+                    hit.add("zookeepers")
+        return [name for name in self.open_quorums if name in hit]
 
 
 @dataclass(frozen=True, slots=True, repr=False)

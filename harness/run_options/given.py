@@ -21,6 +21,8 @@ DEFAULT_CLIENTS = 6
 DEFAULT_SEED = 1
 #: With this value, `--bug` takes the bugs and changes out of a stored run.
 NO_BUG = "none"
+#: Why `--faults` is refused if the faults are given.
+BESIDE_SCHEDULE = "cannot be used with --schedule or --fault, which list all faults; use one of them"
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True)
@@ -93,6 +95,11 @@ class ClusterOptions(Options):
     def files(self) -> list[Path]:
         """The cluster's files. Each of their three options accepts every format."""
         return [*self.cluster_file, *self.server_properties, *self.env_file]
+
+    @property
+    def has_own_cluster(self) -> bool:
+        """Whether the user's files or running cluster describe the servers."""
+        return bool(self.files or self.bootstrap_server or self.zookeeper_properties)
 
 
 class WorkloadOptions(VerdictOptions):

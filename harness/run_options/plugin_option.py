@@ -5,8 +5,13 @@ from collections.abc import Sequence
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.execution.plugin_use import check_plugins, is_unused, unused_parts
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in, other_code
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, given_schedule, schedule_of
-from fencepost.harness.simulation.spec.line_times import ready_at
+from fencepost.harness.simulation.schedules.schedule_file import (
+    GivenSchedule,
+    given_schedule,
+    own_duration_us,
+    schedule_of,
+)
+from fencepost.harness.simulation.spec.fault_times import ready_at, ready_with_files
 from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.simulation.workload.own_workload import with_workload_file
 from fencepost.histories.errors import InputError
@@ -23,10 +28,19 @@ def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
     shape = Shape(brokers=options.brokers or Shape().brokers, clients=options.clients)
     duration_us = options.duration or DEFAULT_DURATION_US
     spec = RunSpec(0, options.mode or "kraft", shape=shape, duration_us=duration_us, plugins=options.plugins)
-    of_plugins, ready = spec if options.plugins else None, ready_at(options.profile)
-    if options.schedule is None:
-        return schedule_of(list(options.fault), "--fault", of_plugins, ready)
-    return given_schedule(options.schedule, takes_steps=True, spec=of_plugins, lines=options.fault, ready=ready)
+    of_plugins = spec if options.plugins else None
+
+    def read(ready: str) -> GivenSchedule:
+        if options.schedule is None:
+            return schedule_of(list(options.fault), "--fault", of_plugins, ready)
+        return given_schedule(options.schedule, takes_steps=True, spec=of_plugins, lines=options.fault, ready=ready)
+
+    schedule = read(ready_at(options.profile))
+    if options.has_own_cluster and options.profile is None and schedule.has_lines:
+        # The file's duration, which decides when a line begins, is known only now.
+        own_us = None if schedule.is_example else own_duration_us(schedule.data, schedule.source)
+        return read(ready_with_files(options.duration or own_us))
+    return schedule
 
 
 def with_plugins(spec: RunSpec, plugins: Sequence[Plugin], is_stored_run: bool = False) -> tuple[RunSpec, list[str]]:

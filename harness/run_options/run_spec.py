@@ -19,7 +19,7 @@ from fencepost.harness.run_options.configuration_files import (
     shape_of,
     simulated_release,
 )
-from fencepost.harness.run_options.given import DEFAULT_CLIENTS, NO_BUG, SimulationOptions
+from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.runtime.text.plain import remark
@@ -31,14 +31,13 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_fields,
     own_simulation,
     with_own_workload,
-    written_faults,
 )
 from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
     with_generated_faults,
     with_stored_run,
 )
-from fencepost.harness.simulation.spec.line_times import long_enough
+from fencepost.harness.simulation.spec.fault_times import long_enough
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
@@ -160,7 +159,7 @@ def build_spec(
         description = description or describe_cluster(options)
         cluster = written_cluster(schedule, description)
         options = cluster.with_settings(replace(options, faults=ALL) if is_campaign else options)
-    elif _has_own_cluster(options) or options.command_config or options.chart_version:
+    elif options.has_own_cluster or options.command_config or options.chart_version:
         description = description or describe_cluster(options)
     mode = mode_of(options, description, schedule)
     # A migration starts from the files of a cluster on ZooKeeper.
@@ -169,6 +168,7 @@ def build_spec(
     if any_release:
         options = replace(options, kafka_version=None)
     spec = _spec(seed, mode, options, configuration, schedule)
+    spec = replace(spec, keeps_theme=schedule is None and (is_campaign or is_single_run))
     if description is not None:
         _check_static_quorum(spec, description)
     differences: list[str] = []
@@ -186,7 +186,8 @@ def build_spec(
     differences += remarks
     if schedule is not None:
         is_fixed = options.duration is not None or (not schedule.is_example and "duration" in own_fields(schedule.data))
-        spec = long_enough(spec, written_faults(schedule.data), is_fixed, schedule.source)
+        spec = long_enough(spec, schedule.written, is_fixed, schedule.source)
+        differences += schedule.notes
         check_duration(spec.duration_us, schedule.source)
     spec = _with_transaction_version(spec, options.transaction_version)
     if not any_release:
@@ -207,7 +208,7 @@ def build_spec(
     with_weakest = with_weakest._replace(spec=with_workload_file(with_weakest.spec))
     source = "options" if schedule is None else schedule.source
     is_stored_run = schedule is not None and is_spec(schedule.data)
-    with showing_example(written_faults(schedule.data) if schedule else ()):
+    with showing_example(schedule is not None and schedule.has_lines):
         check_spec(with_weakest.spec, "--topic-config", source, hand_written=not is_stored_run)
     composer_with(spec.bugs, spec.mode, spec.flaws or ())  # only to refuse a bug that cannot be switched on
     answer = answer if each_topic else with_weakest
@@ -240,7 +241,7 @@ def _spec(
     return RunSpec(
         seed=seed,
         mode=mode,
-        profile=_profile(options),
+        profile=_profile(options, schedule),
         shape=shape,
         duration_us=options.duration or 0,
         properties=brokers.modelled,
@@ -379,7 +380,8 @@ def _with_schedule(
         return spec, notes
     if any(fault.is_generated for fault in schedule.faults) and not own_fields(data) and spec.procedure is None:
         # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
-        generating = replace(spec, faults=None, duration_us=options.duration or 0, draws_cluster=not describes)
+        generating = replace(spec, faults=None, duration_us=options.duration or 0)
+        generating = replace(generating, draws_cluster=not describes, keeps_theme=True)
         generating = _with_transaction_version(generating, version).with_release(options.kafka_version)
         return with_generated_faults(
             with_own_operations(generating.with_plugins(options.plugins)), schedule.faults, source
@@ -413,13 +415,13 @@ def _with_simulation(
     has_clients = bool(spec.producer_properties or spec.consumer_properties or spec.consumer_config)
     is_generated = bool(spec.workload_kind) or (has_clients and not _has_users_workload(schedule))
     others = ["workload"] if is_generated else []
-    if (simulation.properties or simulation.zookeeper_properties) and (_has_own_cluster(options) or options.profile):
+    if (simulation.properties or simulation.zookeeper_properties) and (options.has_own_cluster or options.profile):
         others.append("set of timeouts")
     else:
         sources = dict.fromkeys(simulation.properties, "the schedule") | spec.sources
         spec = replace(spec, properties=simulation.properties | spec.properties, sources=sources)
         spec = replace(spec, zookeeper_properties=simulation.zookeeper_properties | spec.zookeeper_properties)
-    if simulation.brokers and not options.brokers and not _has_own_cluster(options):
+    if simulation.brokers and not options.brokers and not options.has_own_cluster:
         spec = replace(spec, shape=replace(spec.shape, brokers=simulation.brokers))
     run = simulation.run | ({"workload": None} if is_generated else {})
     notes = [f"the schedule was written for another {other}, so its faults may miss their moment" for other in others]
@@ -452,21 +454,21 @@ def _describes_cluster(options: SimulationOptions) -> bool:
     shape = (options.controllers, options.zookeepers, options.brokers, options.combined)
     of_brokers = (options.profile, options.broker_property, options.topic_config)
     of_clients = (options.producer_properties, options.producer_property, options.consumer_properties)
-    return _has_own_cluster(options) or any((*shape, *of_brokers, *of_clients, *consumer_options(options)[0]))
+    return options.has_own_cluster or any((*shape, *of_brokers, *of_clients, *consumer_options(options)[0]))
 
 
-def _has_own_cluster(options: SimulationOptions) -> bool:
-    return bool(options.files or options.bootstrap_server or options.zookeeper_properties)
-
-
-def _profile(options: SimulationOptions) -> str:
+def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     """Choose the profile: the set of defaults and the time scale of the simulation.
 
     A cluster from files keeps its own settings, unless --profile campaign is given. Its times are divided by 10
-    (SHORTENED), or stay as they are with one of the other profiles (AS_CONFIGURED).
+    (SHORTENED). They stay as they are (AS_CONFIGURED) with one of the other profiles, and with written faults, whose
+    times are never scaled.
     """
-    if not _has_own_cluster(options):
+    if not options.has_own_cluster:
         return options.profile or "campaign"
+    if options.profile is None and schedule is not None:
+        stored = schedule.data.get("profile") if is_spec(schedule.data) else None
+        return AS_CONFIGURED if schedule.written or stored == AS_CONFIGURED else SHORTENED
     return {None: SHORTENED, KAFKA_TIMEOUTS: AS_CONFIGURED, "kafka-defaults": AS_CONFIGURED}.get(
         options.profile, "campaign"
     )
@@ -479,7 +481,7 @@ def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:
     except FaultError as error:
         raise InputError(f"--faults: {error}") from None
     if selection != ALL and has_schedule:
-        raise InputError("--faults: cannot be used with --schedule or --fault, which list all faults; use one of them")
+        raise InputError(f"--faults: {BESIDE_SCHEDULE}")
 
 
 def _with_racks(shape: Shape, configuration: Configuration) -> Shape:

@@ -15,7 +15,7 @@ from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec.spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
-from fencepost.histories.group_partitions import ABSOLUTE, MASKED
+from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.user_rule import UserRule
 from fencepost.histories.values import (
@@ -50,6 +50,8 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     mode = reader.take("mode", one_of(*MODES), "kraft")
     shape = _shape(reader.take("shape", OBJECT, {}), mode, where)
     procedure = reader.take("procedure", OBJECT, None)
+    # A spec that was stored without the formula aims at the partitions of the earlier one. Each has its version.
+    unnamed_hash: CoordinatorHash = MASKED if "version" in data else ABSOLUTE
     spec = RunSpec(
         seed=reader.take("seed", whole(0)),
         mode=mode,
@@ -73,8 +75,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         faults=reader.take("faults", _LIST_OR_NULL, None),
         # Whether every latency is its minimum instead of random.
         steady=reader.take("steady", BOOLEAN, False),
-        # A spec that was stored without the formula aims its faults at the partitions of the earlier one.
-        coordinator_hash=reader.take("coordinator_hash", one_of(ABSOLUTE, MASKED), MASKED),
+        coordinator_hash=reader.take("coordinator_hash", one_of(ABSOLUTE, MASKED), unnamed_hash),
         # The file or option from which each property came.
         sources=reader.take("sources", OBJECT_OF_TEXTS, {}),
         producer_properties=reader.take("producer_properties", OBJECT_OF_TEXTS, {}),

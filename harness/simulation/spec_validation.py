@@ -5,24 +5,24 @@ and begins the message.
 """
 
 from dataclasses import replace
-from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.plugins.faults import expanded, own_names
-from fencepost.harness.simulation.spec.line_times import ready_at
+from fencepost.harness.simulation.spec.fault_times import ready_at
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.procedures.validation import check_procedure
 from fencepost.harness.simulation.spec.schedule_checks import check_schedule_fits
 from fencepost.harness.simulation.spec.shape_checks import check_assignments, check_groups, check_racks, check_shape
 from fencepost.harness.simulation.spec.spec import (
+    MAX_DURATION_US,
     MIN_DURATION_US,
     RunSpec,
     config_of,
-    plugin_info,
     uses_transactions,
 )
 from fencepost.harness.simulation.spec.stored_list import StoredList
 from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.spec.written_faults import read_written_faults
+from fencepost.harness.simulation.workload.generation import groups_of
 from fencepost.harness.simulation.workload.own_workload import with_own_operations
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import seconds
@@ -40,11 +40,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.resource_settings import check_topic, static_values
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError, WrongFaultError
-from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.schedule.lines import typed_fault
 from fencepost.nemesis.schedule.reading import schedule_from_data
-
-_MAX_DURATION_US = 24 * 3600 * 1_000_000
 
 
 def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
@@ -66,7 +62,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     if spec.procedure is not None:
         check_procedure(spec, schedule or where)
     if spec.faults is not None:
-        check_schedule_fits(spec, config, schedule or where, hand_written)
+        check_schedule_fits(spec, config, schedule or where, hand_written, groups_of(spec))
     if spec.workload is not None:
         check_groups(config, spec.mode, spec.operations)
     if hand_written:
@@ -122,13 +118,7 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
         workload = read_operations(workload, where, spec.shape.clients)
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
-        ready, own = ready_at(spec.profile), own_names(spec.plugins)
-        written = (typed_fault(one, ready, own) if isinstance(one, str) else one for one in faults)
-        faults = [
-            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}", own)
-            for index, fault in enumerate(written)
-        ]
-        faults = expanded(faults, spec.plugins, partial(plugin_info, spec), where)
+        faults = [written.stored for written in read_written_faults(faults, where, ready_at(spec.profile), spec)]
     if faults is not None:
         faults = StoredList(faults, check_faults(faults, where))
     return replace(spec, workload=workload, faults=faults)
@@ -136,7 +126,7 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
 
 def check_duration(duration_us: int | None, where: str) -> None:
     """Raise InputError if a fault phase of this length is too short or too long."""
-    if duration_us is not None and duration_us > _MAX_DURATION_US:
+    if duration_us is not None and duration_us > MAX_DURATION_US:
         raise InputError(f"{where}: a run can last at most 24h, because its history is kept in memory; use more runs")
     if duration_us is not None and duration_us < MIN_DURATION_US:
         raise InputError(f"{where}: must be at least 1s; a cluster needs that long to start")

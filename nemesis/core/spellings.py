@@ -8,6 +8,7 @@ from collections.abc import Container, Mapping
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.text.durations import duration, read_duration
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.target_text import read_target, target_text
@@ -19,6 +20,8 @@ _TIMES = {
 _TRIGGER_TIMES = {"from": "from_us", "delay": "delay_us"}
 #: The fields of a fault that hold a trigger.
 TRIGGER_FIELDS = ("at_point", "until")
+#: The short spelling of `UNTIL_HEALED_US`.
+UNTIL_HEALED = "until-healed"
 
 
 def stored_form(data: Any, where: str, own: Container[str] = ()) -> Any:
@@ -58,6 +61,9 @@ def stored_times(data: dict[str, Any], names: dict[str, str], where: str) -> dic
             raise InputError(f"{where}: {name} and {stored} say the same; keep one of them")
         if not isinstance(value, str):
             raise InputError(f'{where}: {name} must be a duration such as "3s" or "20ms", not {value!r:.60}')
+        if (name, value) == ("duration", UNTIL_HEALED):
+            read[stored] = UNTIL_HEALED_US
+            continue
         try:
             if value[-1:].isdigit():
                 raise InputError(f"{value!r} has no unit; use a duration such as {value}s or {value}ms")
@@ -90,7 +96,9 @@ def short_form(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Return the stored fields of a fault or a trigger as a user writes them. This is the inverse of `stored_form`."""
     written: dict[str, Any] = {}
     for name, value in fields.items():
-        if name.endswith("_us") and type(value) is int:
+        if (name, value) == ("duration_us", UNTIL_HEALED_US):
+            written["duration"] = UNTIL_HEALED
+        elif name.endswith("_us") and type(value) is int:
             written[name.removesuffix("_us")] = short_time(value)
         elif name in ("target", "other", "on") and isinstance(value, Mapping):
             written[name] = target_text(value) or dict(value)

@@ -2,6 +2,8 @@
 
 >>> read_target("a majority of the controllers")
 {'role': 'controller', 'count': 'majority'}
+>>> read_target("the controller"), read_target("controller")
+({'role': 'active-controller'}, {'role': 'controller'})
 >>> target_text(read_target("brokers 1,2"))
 'broker 1 and broker 2'
 """
@@ -9,18 +11,118 @@
 import re
 from collections.abc import Container, Mapping
 from contextlib import suppress
-from typing import Any
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.nemesis.core.aliases import ROLE_SYNONYMS, SET_SYNONYMS
-from fencepost.nemesis.core.targets import NODE_TYPES, ROLE_NEEDS, ROLES, SHARES, members
+from fencepost.nemesis.core.grammar import parse
+from fencepost.nemesis.core.targets import NODE_TYPES, ROLE_NEEDS, ROLES, check_target, members
 
-#: A name of the user's choice follows these words, so it is never read as a word of the grammar.
-BEFORE_NAME = ("rack", "struck", "but", "plugin", "transaction-coordinator", "txn-coordinator")
-_NUMBERS = {"one": 1, "two": 2, "three": 3, "four": 4, "five": 5}
-_ARTICLES = ("the", "a", "an", "any", "random", "of", "its")
-_ID = "[0-9]{1,9}"
+if TYPE_CHECKING:
+    from lark import Token, Tree
+
+_COUNTS: dict[str, int | str] = {"one": 1, "two": 2, "three": 3, "four": 4, "five": 5, "both": 2, "every": "all"}
+_WITH_IDS = (*NODE_TYPES, "node", "server")
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """The words for one role or for some ids, such as "two of the other brokers".
+
+    word: the role as typed, with a hyphen for a space; empty if there is none.
+    determiners: the grammar's THE, ITS, ANY and OTHER, with the words that were typed for them.
+    names: the words after the role.
+    is_everyone: it stands for all nodes but the opposite end of a link, as "the rest" does.
+    """
+
+    word: str = ""
+    determiners: tuple[tuple[str, str], ...] = ()
+    count: int | str | None = None
+    ids: tuple[int, ...] = ()
+    names: tuple[str, ...] = ()
+    is_everyone: bool = False
+
+    @property
+    def role(self) -> str:
+        """The role that the word means. An unknown word is returned as it is."""
+        word = SET_SYNONYMS.get(self.word.lower(), self.word.lower())
+        roles = (ROLE_SYNONYMS.get(name, name) for name in (word, word.removesuffix("s")))
+        return next((role for role in roles if role in ROLES), self.word)
+
+    @property
+    def is_plural(self) -> bool:
+        """Whether the word means all nodes with its role, unless they are counted."""
+        return self.role in ROLES and self.word.lower() not in (*ROLES, *ROLE_SYNONYMS)
+
+    def typed(self, *determiners: str) -> str | None:
+        """Return the first word that is one of these determiners."""
+        return next((word for name, word in self.determiners if name in determiners), None)
+
+
+@dataclass(frozen=True, slots=True)
+class Nodes:
+    """The words of a target.
+
+    groups: its parts between `and`, each with its members between commas.
+    spared: the name after `but`.
+    """
+
+    groups: tuple[tuple[Member, ...], ...]
+    spared: str | None = None
+
+    @classmethod
+    def of(cls, tree: "Tree[Token]") -> "Nodes":
+        """Read a tree of the grammar's rule `nodes`. Raises InputError."""
+        parts = _subtrees(tree)
+        groups = tuple(tuple(map(_member, _subtrees(group))) for group in parts if group.data == "group")
+        return cls(groups, " ".join(map(str, parts[-1].children)) if parts[-1].data == "spared" else None)
+
+    @property
+    def only(self) -> Member | None:
+        """Its member, if it has just one."""
+        first, *further = (member for group in self.groups for member in group)
+        return None if further or self.spared else first
+
+
+def _subtrees(tree: "Tree[Token]") -> "list[Tree[Token]]":
+    return [child for child in tree.children if not isinstance(child, str)]
+
+
+def _member(tree: "Tree[Token]") -> Member:
+    member = Member()
+    for child in tree.children:
+        if not isinstance(child, str):
+            first = str(child.children[0]).lower()
+            if child.data == "count":
+                member = replace(member, count=int(first) if first.isdigit() else _COUNTS.get(first, first))
+            else:
+                member = replace(member, ids=tuple(number for ids in child.children for number in _ids(str(ids))))
+        elif child.type in ("THE", "ITS", "ANY", "OTHER"):
+            member = replace(member, determiners=(*member.determiners, (child.type, str(child))))
+        elif child.type == "SHARE":
+            member = replace(member, count=_COUNTS.get(child.lower(), child.lower()))
+        elif child.type == "EVERYONE":
+            member = replace(member, word=str(child), is_everyone=True)
+        elif child.type == "NUMBERED_ROLE":
+            word = child.rstrip("0123456789")
+            member = replace(member, word=word.removesuffix("-"), ids=(int(child[len(word) :][:18]),))
+        elif member.word:
+            member = replace(member, names=(*member.names, str(child)))
+        else:
+            member = replace(member, word="-".join(child.split()))
+    return member
+
+
+def _ids(text: str) -> range:
+    """Read "1", "1-3" or "1..3"."""
+    numbers = list(map(int, re.findall("[0-9]+", text)))
+    if numbers[0] > numbers[-1]:
+        raise InputError(f"{text!r}: a range begins with its lower end, as in 1-3")
+    return range(numbers[0], numbers[-1] + 1)
 
 
 def plugin_target(word: str, own: Container[str]) -> str | None:
@@ -34,90 +136,84 @@ def read_target(text: str, own: Container[str] = ()) -> dict[str, Any]:
 
     own: the names of the plugins' targets.
     """
-    words, _, spared = text.partition(" but ")
-    if function := plugin_target(words.strip(), own):
-        words = f"plugin {function}"
-    first, *further = _members(words.strip())
-    if spared:
-        for member in (first, *further):
-            member["but"] = spared.strip()
+    try:
+        return target_of(_nodes(text), own)
+    except InputError as error:
+        raise InputError(f"{text!r:.60}: {error}") from None
+
+
+@lru_cache(maxsize=1024)
+def _nodes(text: str) -> Nodes:
+    return Nodes.of(parse(text, "nodes"))
+
+
+def target_of(nodes: Nodes, own: Container[str] = (), opposite: Nodes | None = None) -> dict[str, Any]:
+    """Return the stored form of a target. Raises InputError for a word without a meaning.
+
+    opposite: the other end of the links, to which words such as "its followers" refer.
+    """
+    found: list[dict[str, Any]] = []
+    for member in (member for group in nodes.groups for member in group):
+        if member.ids and not member.word:  # as in "brokers 1, 2"
+            member = replace(member, word=found[-1].get("type", "node") if found else "node")
+        last = opposite.groups[-1][-1] if opposite else None
+        relative = member.typed("ITS", "OTHER") or (member.is_everyone and member.word)
+        if relative and (last is None or last.is_everyone):
+            raise InputError(f"{relative!r:.40} refers to the other end of a link, and no nodes are named there")
+        found += _targets(_completed(member, last, own) if last else member, own)
+    first, *further = (target | ({"but": nodes.spared} if nodes.spared else {}) for target in found)
     return first | ({"and": further} if further else {})
 
 
-def _members(text: str) -> list[dict[str, Any]]:
-    role, _, name = text.partition(" ")
-    if role in BEFORE_NAME and " and " not in name:  # the name may have commas
-        return _part(text, "node")
-    found: list[dict[str, Any]] = []
-    for part in re.split(r",? +and +|,", text):
-        found += _part(part, found[-1].get("type", "node") if found else "node")
-    return found
+def _completed(member: Member, opposite: Member, own: Container[str]) -> Member:
+    """Give "the majority" the type of the opposite end, and "its followers" its partition."""
+    if not member.word and member.count in ("majority", "minority"):
+        word = next((name for name in NODE_TYPES if name in opposite.role), opposite.word)
+        word = "server" if opposite.is_everyone else word
+        return replace(member, word=word, names=opposite.names)
+    is_replica = member.role in ("leader", "follower", "replica") and not plugin_target(member.word, own)
+    if is_replica and not member.names and ROLE_NEEDS.get(opposite.role) == "partition":
+        return replace(member, names=opposite.names)
+    return member
 
 
-def _part(text: str, node_type: str) -> list[dict[str, Any]]:
-    """Read a role with its count, or ids. node_type: that of a bare id, as in "brokers 1, 2"."""
-    if ids := _ids(text):
-        return [_node(node_type, number) for number in ids]
-    text = re.sub(rf"(?i)^ *({'|'.join(NODE_TYPES)}|zookeeper server|instance|node)[ -]*(?={_ID} *$)", r"\1 ", text)
-    count, words = _count(text.split())
-    if not words and count == "all":
-        words = ["servers"]
-    if not words:
-        raise InputError(f'{text!r:.60} names no role, such as "controllers"')
-    role, is_plural, words = _role(words)
-    if role in (*NODE_TYPES, "node", "server") and count is None and (ids := _ids(" ".join(words))):
-        return [_node(role, number) for number in ids]
-    if role == "node" and not words and text.strip() != "node":
-        role = "server"
-    target: dict[str, Any] = {"role": role}
-    while len(words) > 1 and words[0] in ("of", "partition"):
-        del words[0]
-    if words and role in ROLE_NEEDS:
-        target[ROLE_NEEDS[role]] = " ".join(words)
-    elif words and role in NODE_TYPES:
-        raise InputError(f'{text!r:.60}: only a number can follow {role}; write "{role}" for any {role}')
-    elif words and role in ROLES:
-        raise InputError(f'{text!r:.60}: nothing can follow {role}; write "{role}"')
-    if count is None and is_plural:
+def _targets(member: Member, own: Container[str]) -> list[dict[str, Any]]:
+    """Return a target for each id of a member, or one for its role."""
+    if member.is_everyone:
+        return [{"role": "server", "count": "all"}, {"role": "client", "count": "all"}]
+    if not member.word and member.count != "all":
+        raise InputError(f'a role must follow {member.count}, such as "controllers"')
+    if not member.names and (function := plugin_target(member.word, own)):
+        member = replace(member, word="plugin", names=(function,))
+    role, count = member.role or "server", member.count
+    if member.ids:
+        return _by_ids(member)
+    if member.is_plural and count is None:
+        if word := member.typed("ANY"):
+            raise InputError(f'{word!r} does not say how many; write "{role}" for one, or "2 {role}s"')
         count = "all"
+    if role == "controller" and count is None and member.typed("THE", "ITS") and not member.typed("ANY", "OTHER"):
+        role = "active-controller"
+    if role == "node" and member != Member(member.word.removesuffix("s")):  # "a node", "nodes"
+        role = "server"
+    if role == "coordinator" and member.names and not member.names[0].startswith(f"{OFFSETS_TOPIC}-"):
+        role = "group-coordinator"
+    if len(member.names) > 1 and role not in ("rack", "struck"):
+        raise InputError(f"{member.names[1]!r:.40} has no meaning after {member.names[0]!r:.40}")
+    target: dict[str, Any] = {"role": role} | ({ROLE_NEEDS[role]: " ".join(member.names)} if member.names else {})
     return [target if count in (None, 1) else target | {"count": count}]
 
 
-def _count(words: list[str]) -> tuple[int | str | None, list[str]]:
-    """Split "a majority of the brokers" into its count and the words from the role on."""
-    count: int | str | None = None
-    for position, word in enumerate(map(str.lower, words)):
-        if count is None and word in (*SHARES, "both", *_NUMBERS):
-            count = _NUMBERS.get(word, 2 if word == "both" else word)
-        elif count is None and re.fullmatch(_ID, word):
-            count = int(word)
-        elif word not in _ARTICLES or position == len(words) - 1:
-            return count, words[position:]
-    return count, []
-
-
-def _role(words: list[str]) -> tuple[str, bool, list[str]]:
-    """Return the role with which the words begin, whether it is a plural, and the remaining words."""
-    for length in (2, 1):
-        typed = "-".join(words[:length]).lower()
-        typed = SET_SYNONYMS.get(typed, typed)
-        for name in (typed, typed.removesuffix("s")):
-            if (role := ROLE_SYNONYMS.get(name, name)) in ROLES:
-                return role, name != typed, words[length:]
-    return "".join(words[:1]), False, words[1:]
-
-
-def _ids(text: str) -> list[int]:
-    """Read "1", "1 2" or "1-3". Empty for any other text."""
-    if span := re.fullmatch(r" *([0-9]{1,3})(?:-|\.\.)([0-9]{1,3}) *", text):
-        return list(range(int(span[1]), int(span[2]) + 1))
-    return list(map(int, text.split())) if all(re.fullmatch(_ID, word) for word in text.split()) else []
-
-
-def _node(node_type: str, number: int) -> dict[str, Any]:
-    """Clients count from 0, as in the output. Servers have their ids."""
-    node = {"role": "node", "id": number + (FIRST_CLIENT_ID if node_type == "client" else 0)}
-    return node | ({"type": node_type} if node_type in NODE_TYPES else {})
+def _by_ids(member: Member) -> list[dict[str, Any]]:
+    role = member.role
+    if role not in _WITH_IDS:
+        unknown = None if role in ROLES else check_target({"role": role})
+        raise InputError(unknown or f'no id can follow {role}; write "{role}"')
+    if word := member.count or member.typed("ANY"):
+        raise InputError(f"{str(word)!r} has no meaning with the ids of nodes; leave one of them out")
+    # Clients count from 0, as in the output. Servers have their ids.
+    first = FIRST_CLIENT_ID if role == "client" else 0
+    return [{"role": "node", "id": first + one} | ({"type": role} if role in NODE_TYPES else {}) for one in member.ids]
 
 
 def target_text(target: Mapping[str, Any]) -> str | None:

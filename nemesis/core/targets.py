@@ -22,7 +22,7 @@ from fencepost.nemesis.core.cluster import Cluster
 
 #: The meaning of each role.
 ROLES = {
-    "active-controller": "a node that believes it is the active controller",
+    "active-controller": "a node that believes it is the active controller; also as `the controller`",
     "standby-controller": "a controller that is not active",
     "controller": "any controller",
     "broker": "any broker",
@@ -140,8 +140,8 @@ def _check_member(data: Any) -> str | None:
         return f"partition must be a topic and a number, such as orders-0, not {data['partition']!r:.60}"
     if role == "coordinator" and topic_of(data["partition"]) != OFFSETS_TOPIC:
         return (
-            f"coordinator needs a partition of __consumer_offsets, such as __consumer_offsets-0, not "
-            f"{data['partition']!r:.60}; for other partitions use leader"
+            f"coordinator needs a group or a partition of __consumer_offsets, not {data['partition']!r:.60}; "
+            "for other partitions use leader"
         )
     return None
 
@@ -307,8 +307,11 @@ def resolve_set(
 ) -> list[int]:
     """Return as many nodes as the target names, or none. It prefers nodes that are not `taken`, and that run."""
     chosen: list[int] = []
+    existing = (*cluster.controllers, *cluster.brokers, *cluster.zookeepers, *cluster.client_ids)
     choices = [(member, candidates(member, cluster, bindings)) for member in members(target)]
     for member, fitting in sorted(choices, key=lambda choice: len(choice[1])):
+        if member["role"] == "node" and not set(fitting) <= set(existing):
+            return []
         count = wanted_count(member, len(fitting))
         if not 0 < count <= len(fitting):
             return []

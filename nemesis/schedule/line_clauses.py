@@ -1,40 +1,27 @@
-"""Splits the line of a fault into its kind, its clauses and its fields. `line_fields` gives them their meaning."""
+"""Splits the line of a fault into its kind, its clauses and its fields. `line_fields` turns them into a fault."""
 
 import re
 from collections.abc import Container
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.nemesis.core.aliases import KIND_SYNONYMS, VERBS
-from fencepost.nemesis.core.target_text import BEFORE_NAME, plugin_target
-from fencepost.nemesis.core.targets import ROLES, is_partition
+from fencepost.nemesis.core.grammar import UNITS, Start, parse
+from fencepost.nemesis.core.target_text import Member, Nodes
+from fencepost.nemesis.core.targets import ROLES
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import unknown_kind
 
+if TYPE_CHECKING:
+    from lark import Token, Tree
+
 #: The key of the nodes that follow the kind directly.
 SUBJECT = ""
-_OF_NODES = ("from", "to", "between")
-_OF_VALUES = ("at", "for", "every", "by")
-_UNITS = {"ms|millis|milliseconds?": "ms", "s|secs?|seconds?": "s", "m|mins?|minutes?": "m", "h|hours?": "h"}
-_UNITS |= {"us": "us", "%|percent": "%", "ppm": "ppm"}
-_AMOUNT = re.compile(r"[-+]?[0-9][-0-9.a-z]*(?<=[0-9])(us|ms|s|m|h|%|ppm)")
-#: Words between the kind and its nodes that add nothing, as in "drop all packets of broker 1".
-_FILLER = re.compile(r"^((of|on|the|(all )?(packets|messages|traffic|network|links?|connections?))( |$))+")
-_PHRASES = {
-    r"\b(starting (at|after)|after) (?=[0-9])": "at ",
-    r"\bevery (s|m)(econd|inute)\b": r"every 1\1",
-    r"\bevery (?=broker|controller|server|node|zookeeper|client|follower|replica)": "all ",
-    r"\bback(wards?)? by ": "by -",
-    r"\b(forwards?|ahead) by ": "by ",
-    r" (forever|permanently)(?= |$)": " remains=true",
-    r" (at once|simultaneously)(?= |$)": "",
-    r"^(?:rolling.)?restart (.*) one (?:by one|at a time)": r"rolling-restart \1",
-    r"^(partition|split)( the)? (cluster|network)(?= (at|for|every) |$)": "halves",
-    r", (?=(at|for|every|by) )": " ",
-    r"^kill -9 ": "kill ",
-}
+#: The word of each rule of the grammar that has nodes, and of each that has a value.
+_OF_NODES = {"subject": SUBJECT, "from_": "from", "to": "to", "between": "between"}
+_OF_VALUES = {"at": "at", "duration": "for", "every": "every", "times": "times", "by": "by"}
 
 
 @dataclass(slots=True)
@@ -42,16 +29,24 @@ class Clauses:
     """The parts of a line.
 
     verb: the word for the kind, as typed.
-    nodes: the text after the kind (`SUBJECT`), and after `from`, `to` and `between`.
-    values: the word after `at`, `for`, `every` and `by`, and before `times`.
-    fields: those that are written as FIELD=VALUE.
+    own: the names of the plugins' faults and targets.
+    nodes: those after the kind (`SUBJECT`), and after `from`, `to` and `between`.
+    values: the amount after `at`, `for`, `every` and `by`, and before `times`.
+    fields: those that are written as FIELD=VALUE, or have their own place in the line.
+    direction: the word before `by`, such as "back". traffic: a word such as "packets".
+    is_together, is_in_turn: the line says "at once", or "one by one".
     """
 
     kind: str
     verb: str
-    nodes: dict[str, str] = field(default_factory=dict)
+    own: Container[str] = ()
+    nodes: dict[str, Nodes] = field(default_factory=dict)
     values: dict[str, str] = field(default_factory=dict)
     fields: dict[str, Any] = field(default_factory=dict)
+    direction: str | None = None
+    traffic: str | None = None
+    is_together: bool = False
+    is_in_turn: bool = False
 
     def give(self, name: str, value: Any) -> None:
         """Set a field. Raises InputError if the line has set it already."""
@@ -59,90 +54,98 @@ class Clauses:
             raise InputError(f"gives the field {name} twice; keep one of them")
         self.fields[name] = value
 
-
-def normalized(line: str) -> str:
-    """Return the line with one spelling for units, ranges and a few phrases."""
-    line = re.sub(r" ?\.\. ?", "..", " ".join(line.split()))
-    for spellings, unit in _UNITS.items():
-        line = re.sub(rf"((?: |\.\.)[-+]?[0-9][0-9.]*) ?(?:{spellings})(?= |$|\.\.)", rf"\1{unit}", line)
-    for phrase, plain in _PHRASES.items():
-        line = re.sub(phrase, plain, line)
-    return line
+    @property
+    def takes(self) -> tuple[str, ...]:
+        """The fields of its kind. A plugin's fault has none."""
+        kind = KINDS.get(self.kind)
+        return () if kind is None else (*kind.needs, *kind.may)
 
 
 def split_kind(line: str, own: Container[str] = ()) -> tuple[Clauses, list[str]]:
     """Read the kind, which may have two words, and return the remaining words too. Raises InputError."""
     first, *rest = line.split()
+    first = first.removesuffix(",")
     if first.replace("-", "_") in own and first not in KIND_SYNONYMS:
-        return Clauses(first, first), rest
+        return Clauses(first, first, own), rest
     first = first.lower().replace("_", "-")
     second, *after = (rest[1:] if rest[:1] in (["the"], ["a"]) else rest) or [""]
     # "slow controller 101" is the kind `slow`, and not `slow-controller`.
-    phrases = [] if first in KINDS and second in ROLES else [(f"{first}-{second}", after)]
+    phrases = [] if first in KINDS and second in ROLES else [(f"{first}-{second.strip('-,')}", after)]
     for verb, words in (*phrases, (first, rest)):
         if (kind := KIND_SYNONYMS.get(verb) or VERBS.get(verb, verb)) in KINDS:
-            return Clauses(kind, verb), words
+            return Clauses(kind, verb, own), words
     raise InputError(unknown_kind(first, KINDS))
 
 
 def split_line(line: str, own: Container[str]) -> Clauses:
-    """Split a normalized line. own: the names of the plugins' faults and targets. Raises InputError."""
+    """Split a line. own: the names of the plugins' faults and targets. Raises InputError."""
     clauses, words = split_kind(line, own)
-    words = _with_named_fields(clauses.kind, words)
-    current, previous = SUBJECT, ""
-    nodes: dict[str, list[str]] = {SUBJECT: []}
-    while words:
-        word, following = words.pop(0), "".join(words[:1])
-        if "=" in word:
-            name, _, text = word.partition("=")
-            if name in ("target", "other") and (function := plugin_target(text, own)):
-                text = f"plugin {function}"
-            clauses.give(*(("setting", word) if "." in name else (name, _value(name, text))))
-        elif previous in BEFORE_NAME:
-            nodes[current].append(word)
-        elif word == "for" and is_partition(following) and not following[0].isdigit():
-            pass  # "elect-leader for orders-0"
-        elif word in _OF_VALUES:
-            _take_value(clauses, word, words.pop(0) if words else "")
-        elif following == "times":
-            _take_value(clauses, words.pop(0), word)
-        elif _AMOUNT.fullmatch(word):
-            if previous in _OF_NODES or previous == "until":
-                raise InputError(f"`{previous}` takes no time; use `at` and `for`")
-            _take_value(clauses, "by", word)
-        elif word in _OF_NODES:
-            if word in nodes:
-                raise InputError(f"give `{word}` once")
-            nodes[current := word] = []
-        elif function := plugin_target(word, own):
-            nodes[current] += ["plugin", function]
-        else:
-            nodes[current].append(word)
-        previous = word
-    clauses.nodes = {name: " ".join(found) for name, found in nodes.items()}
-    if subject := _FILLER.sub("", clauses.nodes.pop(SUBJECT)):
-        clauses.nodes[SUBJECT] = subject
-    if empty := [name for name, text in clauses.nodes.items() if not text]:
-        raise InputError(f"nodes must follow `{empty[0]}`")
+    for tree in parse(" ".join(words), start_of(clauses.kind)).children:
+        assert not isinstance(tree, str)
+        _take(clauses, tree)
+    has_target = SUBJECT in clauses.nodes or "target" in clauses.fields
+    if line.split()[1:3] == ["the", "controller"] and clauses.verb.endswith("-controller") and not has_target:
+        clauses.nodes[SUBJECT] = Nodes(((Member("active-controller"),),))  # "remove the controller"
     return clauses
 
 
-def _take_value(clauses: Clauses, word: str, value: str) -> None:
-    if word in clauses.values or not value:
-        raise InputError(f"give `{word}` once, and with {'an amount' if word in ('by', 'times') else 'a time'}")
-    clauses.values[word] = value
+def start_of(name: str) -> Start:
+    """Return the rule of the grammar for what follows a kind."""
+    if (kind := KINDS.get(name)) is None:
+        return "on_nodes"
+    if has_trait(name, Trait.MEETS_REQUESTS):
+        return "on_requests"
+    if has_trait(name, Trait.MEETS_CALLS):
+        return "on_calls"
+    if kind.has_target or {"partition", "topic"}.isdisjoint((*kind.needs, *kind.may)):
+        return "on_nodes"
+    return "election" if "election" in kind.needs else "on_topic"
 
 
-def _with_named_fields(kind: str, words: list[str]) -> list[str]:
-    """Turn `Produce with ERROR on TARGET` into `request=Produce error=ERROR TARGET`, and likewise `db on TARGET`."""
-    text = " ".join(words)
-    times = r"^((?:(?:at|for|by|every) \S+ )*+)"
-    if has_trait(kind, Trait.MEETS_REQUESTS):
-        text = re.sub(times + r"(\w+) with (\w+)", r"\1request=\2 error=\3", text)
-        text = re.sub(times + r"([A-Z]\w*)(?= |$)", r"\1request=\2", text)
-    elif has_trait(kind, Trait.MEETS_CALLS):
-        text = re.sub(times + r"(?!(?:on|at|for|by|every|[0-9]+) )([^= ]+)(?= |$)", r"\1dependency=\2", text)
-    return text.split()
+def _take(clauses: Clauses, tree: "Tree[Token]") -> None:
+    rule, words = str(tree.data), [str(child) for child in tree.children if isinstance(child, str)]
+    if rule in _OF_NODES:
+        (nodes,) = tree.children
+        assert not isinstance(nodes, str)
+        if _OF_NODES[rule] in clauses.nodes:
+            raise InputError(f"give `{_OF_NODES[rule]}` once")
+        clauses.nodes[_OF_NODES[rule]] = Nodes.of(nodes)
+    elif rule in _OF_VALUES:
+        _take_value(clauses, _OF_VALUES[rule], words)
+    elif rule == "field":
+        name, _, text = words[0].partition("=")
+        clauses.give(*(("setting", words[0]) if "." in name else (name, _value(name, text))))
+    elif rule == "request":
+        for name, word in zip(("request", "error"), words, strict=False):
+            clauses.give(name, word)
+    elif rule == "dependency":
+        clauses.give("target" if words[0].isdecimal() else "dependency", words[0])
+    elif rule == "named":
+        clauses.give("partition" if "partition" in clauses.takes else "topic", words[0])
+    elif rule == "choice":
+        clauses.give("election", words[0].lower())
+    elif rule == "forever":
+        clauses.give("remains", True)
+    elif rule == "traffic":
+        clauses.traffic = words[0].split()[-1].lower()
+    else:
+        clauses.is_together |= rule == "together"
+        clauses.is_in_turn |= rule == "in_turn"
+
+
+def _take_value(clauses: Clauses, word: str, typed: list[str]) -> None:
+    if word in clauses.values:
+        raise InputError(f"give `{word}` once")
+    if len(typed) > 1:
+        clauses.direction = typed[0].lower()
+    text = typed[-1]
+    if word == "times":
+        text = text.split()[0]
+    elif word == "every" and text in ("second", "minute", "hour"):
+        text = f"1{UNITS[text]}"
+    elif text.lstrip("-+")[:1].isdigit():  # "1 sec .. 3 seconds" is "1s..3s"
+        text = re.sub("[a-z%]+", lambda unit: UNITS.get(unit[0], unit[0]), "".join(text.lower().split()))
+    clauses.values[word] = text
 
 
 def _value(name: str, text: str) -> Any:

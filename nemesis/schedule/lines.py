@@ -1,18 +1,18 @@
 """Reads and writes a fault as one line, such as `kill leader orders-0 at 3s for 5s`."""
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import UNTIL_HEALED_US, Trait, has_trait
 from fencepost.nemesis.core.fields import WrongFaultError
 from fencepost.nemesis.core.spellings import short_form, stored_form
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.schedule.line_clauses import normalized, split_line
+from fencepost.nemesis.schedule.line_clauses import split_line
 from fencepost.nemesis.schedule.line_fields import AMOUNTS, fault_of
-from fencepost.nemesis.schedule.line_fields import UNTIL_HEALED as UNTIL_HEALED
-from fencepost.nemesis.schedule.line_hints import corrections
+from fencepost.nemesis.schedule.line_hints import corrections, likeliest_kind
+from fencepost.nemesis.schedule.lint import without_effect
 from fencepost.nemesis.schedule.reading import parse_fault
 
 SYNTAX = "KIND [NODES] [from NODES] [to NODES] [by AMOUNT] [at TIME] [for TIME]"
@@ -22,7 +22,8 @@ GRAMMAR = f"""\
      [every TIME [N times]] [FIELD=VALUE ...]
 
 KIND   a kind of fault, or partition, drop, delay or restart
-NODES  a role    active-controller | leader orders-0 | broker (any one)
+NODES  a role    the controller | leader orders-0 | coordinator billing
+       any one   broker | controller | follower orders-0
        ids       broker 1 | brokers 1,2 | broker 1 and controller 101
        a count   2 controllers | a majority of brokers | a minority of servers
        all       brokers | all followers of orders-0
@@ -44,7 +45,7 @@ def typed_fault(line: str, at: str = "0s", own: Container[str] = ()) -> dict[str
 
     at: when it begins, unless the line says `at TIME`.
     own: the names of the plugins' faults and targets.
-    Raises InputError, whose message ends with a correct line.
+    Raises InputError, whose message ends with a correction of the line, or else with an example.
     """
     if not 0 < len(line.strip()) <= _LONGEST_LINE:
         raise InputError(f"a fault is written {SYNTAX}, in up to {_LONGEST_LINE} characters; {_example('pause')}")
@@ -52,15 +53,17 @@ def typed_fault(line: str, at: str = "0s", own: Container[str] = ()) -> dict[str
         return _read(line, at, own)
     except InputError as error:
         problem = f"{line!r:.80}: {str(error).removeprefix(': ')}"
-    for correction in corrections(normalized(line)):
+    for correction in corrections(line):
         with suppress(InputError):
-            problem = _with_hint(problem, _example(_read(correction, at, own)["kind"], correction))
+            hint = f'try "{correction}"{_options(_read(correction, at, own)["kind"])}'
             break
-    raise InputError(problem)
+    else:
+        hint = _example(likeliest_kind(line))
+    raise InputError(_with_hint(problem, hint))
 
 
 def _read(line: str, at: str, own: Container[str]) -> dict[str, Any]:
-    clauses = split_line(normalized(line), own)
+    clauses = split_line(line, own)
     fault = fault_of(clauses, at)
     if (kind := KINDS.get(clauses.kind)) is None:
         return fault  # a plugin's
@@ -69,13 +72,18 @@ def _read(line: str, at: str, own: Container[str]) -> dict[str, Any]:
     for name in kind.lacking(stored_form(fault, "")):
         words = {"period_us": "`every`", "others": "nodes", **dict.fromkeys(AMOUNTS, "`by`")}
         raise InputError(f"{clauses.verb} needs {words.get(name, name)}")
-    parse_fault(fault, "")
+    for useless in without_effect(parse_fault(fault, "")):
+        raise InputError(useless)
     return fault
 
 
-def _example(kind: str, line: str | None = None) -> str:
+def _example(kind: str) -> str:
+    return f'an example is "{KINDS[kind].example}"{_options(kind)}'
+
+
+def _options(kind: str) -> str:
     options = KINDS[kind].example_options if kind in KINDS else ""
-    return f'try "{line or KINDS[kind].example}"' + (f" with {options}" if options else "")
+    return f" with {options}" if options else ""
 
 
 def _with_hint(problem: str, hint: str) -> str:
@@ -83,12 +91,12 @@ def _with_hint(problem: str, hint: str) -> str:
 
 
 @contextmanager
-def showing_example(written: Iterable[Any]) -> Iterator[None]:
-    """Add a correct line to the error about a fault that does not fit its run, if the user writes lines."""
+def showing_example(has_lines: bool) -> Iterator[None]:
+    """Add an example to the error about a fault that does not fit its run, if the user writes lines."""
     try:
         yield
     except WrongFaultError as error:
-        if error.kind is None or not any(isinstance(fault, str) for fault in written):
+        if error.kind is None or not has_lines:
             raise
         raise InputError(_with_hint(str(error), _example(error.kind))) from None
 
@@ -96,9 +104,11 @@ def showing_example(written: Iterable[Any]) -> Iterator[None]:
 def fault_line(stored: Mapping[str, Any]) -> str | None:
     """Return the line for a fault in its stored form, or None if no line means the same, as for one with a trigger."""
     fault = _without_origin(stored)
-    if not fault.get("duration_us") and (fault.get("remains") or has_trait(fault["kind"], Trait.INSTANT)):
+    if fault.get("remains") or has_trait(fault["kind"], Trait.INSTANT):
         fault.pop("duration_us", None)
     short = short_form(fault)
+    if fault.get("duration_us") == UNTIL_HEALED_US:
+        del short["duration"]
     words = [short.pop("kind"), *([short.pop("target")] if "target" in short else [])]
     if short.get("other") and " " in _text("other", short["other"]):
         other, direction = short.pop("other"), short.pop("direction", None)

@@ -5,7 +5,7 @@ shrinking, and are then skipped at run time. Only problems that are certain befo
 failpoints are resolved during the run.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.modes import Mode
@@ -17,20 +17,41 @@ from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import CREATED_PARTITIONS
+from fencepost.nemesis.kinds.kind import CLIENT_PLANES
 from fencepost.nemesis.kinds.process import ProcessKind
 from fencepost.nemesis.schedule.validation import Topology, targets_of
 
 #: The name of the metadata log in each mode.
 _METADATA_LOGS = {"kraft": "__cluster_metadata-0", "zk": "zookeeper-log"}
 _TYPES = ("brokers", "controllers", "zookeepers", "clients")
+#: These kinds have no target, because they always hit the active controller.
+_OF_CONTROLLER = ("delete-controller", "controller-exception")
+
+
+def without_effect(fault: Fault) -> Iterator[str]:
+    """Yield a sentence for each field that the fault's kind accepts from generated schedules, and does not use."""
+    kind = KINDS[fault.kind]
+    is_implied = kind.name in _OF_CONTROLLER and fault.target.get("role") in ("active-controller", "controller")
+    if fault.target and not kind.has_target and kind.plane not in CLIENT_PLANES and not is_implied:
+        yield f"{kind.name} chooses its nodes itself, so a target has no effect"
+    if fault.others and "others" in kind.ignores:
+        yield f"{kind.name} hits only its target, so `others` has no effect"
+    if fault.duration_us and not kind.lasts:
+        yield f"{kind.name} is instant, so a duration has no effect"
 
 
 def check_hand_written(
-    faults: Sequence[Fault], topology: Topology, partitions: Mapping[str, int], end_us: int, where: str
+    faults: Sequence[Fault],
+    topology: Topology,
+    partitions: Mapping[str, int],
+    end_us: int,
+    where: str,
+    groups: Sequence[str] | None = None,
 ) -> None:
     """Raise FaultError for a fault that could never be injected, or that contradicts another.
 
     partitions: the number of partitions of each topic that the run can have. end_us: the latest time for a fault.
+    groups: those of the workload, if they are known.
     """
     created = {str(fault.topic): CREATED_PARTITIONS for fault in faults if fault.kind == "create-topic"}
     known = {**partitions, **created}
@@ -42,6 +63,7 @@ def check_hand_written(
             or _unresolved_reference(index, faults)
             or _wrong_node_type(fault, topology)
             or _unknown_log(fault, known, topology.mode)
+            or _unknown_group(fault, groups)
             or _target_is_down(index, faults)
         )
         if wrong is not None:
@@ -148,6 +170,15 @@ def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: Mode) -> str
             return f"{name}: there is no {partition!r:.60}; {hint}"
     if fault.topic is not None and fault.kind != "create-topic" and fault.topic not in partitions:
         return f"topic: there is no {fault.topic!r:.60}; {did_you_mean(fault.topic, partitions)}"
+    return None
+
+
+def _unknown_group(fault: Fault, groups: Sequence[str] | None) -> str | None:
+    """Return the problem if the fault names a group that nobody uses. Any name has a coordinator."""
+    for name, target in targets_of(fault):
+        if groups is not None and "group" in target and target["group"] not in groups:
+            hint = did_you_mean(target["group"], groups) if groups else "add a consumer to it"
+            return f"{name}: the workload has no group {target['group']!r:.60}; {hint}"
     return None
 
 

@@ -31,9 +31,9 @@ def _series(fault: Fault, rng: RandomSource, end_us: int | None) -> list[Fault]:
             f"{fault.kind}: this run has no fixed end, so `every` needs a number of times; "
             'try "pause broker 1 for 2s every 5s 3 times"'
         )
-    series = [_drawn(fault, rng)]
+    series = [drawn(fault, rng.between)]
     while (last := series[-1]).every_us and len(series) != fault.repeats:
-        following = replace(_drawn(fault, rng), at_us=last.begin_us + last.every_us)
+        following = replace(drawn(fault, rng.between), at_us=last.begin_us + last.every_us)
         # The second one stays even if it is too late. The run is then UNKNOWN, because nothing was repeated.
         is_optional = fault.repeats is None and len(series) > 1
         if is_optional and following.begin_us + max(1, following.duration_us) > (end_us or 0):
@@ -44,11 +44,12 @@ def _series(fault: Fault, rng: RandomSource, end_us: int | None) -> list[Fault]:
     return [replace(one, every_us=None, repeats=None) for one in series]
 
 
-def _drawn(fault: Fault, rng: RandomSource) -> Fault:
+def drawn(fault: Fault, between: Callable[[int, int], int]) -> Fault:
+    """Return the fault with a time from each range. between: chooses a number from the first to the second."""
     times: dict[str, Any] = {}
     for name, high_us in sorted((fault.up_to or {}).items()):
         low_us = getattr(fault, name)
         step_us = 1000 if high_us - low_us >= 10_000 else 1
         # A duration or an offset of 0 would be no fault.
-        times[name] = low_us + step_us * rng.between(0, (high_us - low_us) // step_us) or min(step_us, high_us)
+        times[name] = low_us + step_us * between(0, (high_us - low_us) // step_us) or min(step_us, high_us)
     return replace(fault, up_to=None, **times)

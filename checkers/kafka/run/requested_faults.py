@@ -10,6 +10,7 @@ several nodes has an event with an `error` for each node that it missed, and one
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
 `until_points` has [index, point] for each hand-written fault with an `until`. A point that was not reached gets a note.
+So does a fault that the heal cuts short.
 
 `confirm` settles a claim, and `leave_open` gives it a gap. An `Injected` event has the fault's index (`fault`), and an
 `error` if it was skipped. A fault's `until` is a failpoint that ends it early (`EndedEarly`).
@@ -28,9 +29,9 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.fault_families import is_meant_by
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import UNTIL_HEALED_US, Trait, has_trait
 from fencepost.histories.header import Header
-from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.durations import rounded_duration, seconds
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (
@@ -112,6 +113,7 @@ class RequestedFaults(BaseChecker):
             for index, fault in self._lasting.get(event.time_us, {}).items():
                 self._skipped.setdefault(index, f"{fault}, when all faults end")
             self._waiting.clear()
+            self.notes += self._cut_short(event.time_us)
         elif isinstance(event, ev.EndedEarly):
             self._not_reached.pop(event.ended, None)
             began_us, description = self._began.pop(event.ended, (None, ""))
@@ -122,6 +124,24 @@ class RequestedFaults(BaseChecker):
             self._waiting.pop(event.fault, None)
             if event.fault not in self._refused:
                 self._on_fault(event, event.fault)
+
+    def _cut_short(self, heal_us: int) -> list[str]:
+        """Return a note for each written fault that was to last beyond the heal."""
+        if self.header.application is not None:  # the end of its input decides about the heal
+            return []
+        return [
+            Note.of(
+                NoteKind.FAULT_CUT_SHORT,
+                str(fault.fault),
+                f"fault {fault.fault}, {fault.f}, was cut short: it lasted {rounded_duration(heal_us - fault.time_us)} "
+                f"of {rounded_duration(fault.duration_us)}, because all faults end at {rounded_duration(heal_us)}",
+            )
+            for fault in {fault.fault: fault for fault in self._faults if fault.error is None}.values()
+            if fault.fault in self._requested
+            and fault.fault not in self._until
+            and not has_trait(fault.f, Trait.INSTANT)
+            and 0 < heal_us - fault.time_us < fault.duration_us != UNTIL_HEALED_US
+        ]
 
     def _on_fault(self, event: ev.Injected, index: int | None) -> None:
         description = f"fault {index}, {event.f} at {seconds(event.time_us)}"

@@ -26,6 +26,7 @@ from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.vocabulary import DriverExit, DriverNonsense, Injected
@@ -37,8 +38,6 @@ from fencepost.nemesis.core.faults import Fault
 WORK_US, _LEAST_WORK_US = 10_000_000, 4_000_000
 #: Generated faults end after this time, because those that wait for steps delay each other.
 _MOST_FAULTS_US = 60_000_000
-#: A duration that outlasts the run: one day.
-UNTIL_HEALED_US = 86_400_000_000
 #: What one instance may print in a run.
 MOST_LINES = 200_000
 

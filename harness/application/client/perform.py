@@ -17,7 +17,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role, Usage
-from fencepost.harness.application.client.conductor import UNTIL_HEALED_US, Conductor
+from fencepost.harness.application.client.conductor import Conductor
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
 from fencepost.harness.application.client.jobs import Job, can_retry, is_patient, jobs_of, jobs_of_case
@@ -43,6 +43,7 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.wire.error_cases import ErrorClass, cases_by_title
 from fencepost.harness.wire.generated_faults import kafka_errors
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.text.durations import duration
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.protocol import Fail

@@ -12,7 +12,6 @@ from fencepost.checkers.kafka.client_library.facts import (
     partitions_of,
 )
 from fencepost.checkers.kafka.client_library.rules import Role, Usage
-from fencepost.harness.application.client.conductor import UNTIL_HEALED_US
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -20,6 +19,7 @@ from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.cases import Row, SweepCase
 from fencepost.harness.application.sweep.target import StepFault
 from fencepost.harness.wire.broker.census import Tallies
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.vocabulary import LeaderStart
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.core.faults import Fault, Trigger

@@ -34,7 +34,7 @@ from fencepost.harness.property.cluster.marker import OPTIONS
 from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of_run
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
-from fencepost.harness.property.defaults import SIZES, TOPICS, ClusterSettings
+from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSettings
 from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn, warn_of
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import check_topics
@@ -58,6 +58,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
 from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.histories.text.plurals import count
+from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.configuration.shape import Shape
 
 #: The maximum number of faults and of events in an error message, and the maximum length of their lines.
@@ -348,7 +349,12 @@ class SteppedCluster(ClusterSteps):
         check_topics(topics)
         if "schedule" in settings.given:
             raise InputError(f"{_test_name()}: the marker's schedule is a whole run; call `cluster.run()` instead")
-        self._base, self.topics = settings.spec, tuple(topics)
+        # A later step may hit the active controller, and a cluster that the test has seen cannot change.
+        has_quorum = "controllers" in settings.open_quorums
+        shape = replace(settings.spec.shape, controllers=QUORUM) if has_quorum else settings.spec.shape
+        self._base, self.topics = replace(settings.spec, shape=shape), tuple(topics)
+        if self._base.profile == SHORTENED:
+            warn(f'{_test_name()}: timeouts are a tenth of those in the files; profile="kafka-timeouts" keeps them')
         self._begin_steps("duration" in settings.given, skips_faults=False)
         self._test = context.test
         self._finished: ClusterRun | None = None

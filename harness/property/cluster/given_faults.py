@@ -12,15 +12,15 @@ from typing import Any
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.simulation.execution.plugin_use import check_plugins
-from fencepost.harness.simulation.plugins.faults import as_written, expanded, own_names
+from fencepost.harness.simulation.plugins.faults import as_written, expanded
 from fencepost.harness.simulation.schedules.schedule_file import (
-    asked,
+    GivenSchedule,
     check_field_names,
+    is_spec,
     mode_for,
     own_fields,
-    read_schedule,
+    schedule_of,
 )
-from fencepost.harness.simulation.spec.line_times import ready_at
 from fencepost.harness.simulation.spec.spec import RunSpec, plugin_info
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
@@ -34,24 +34,27 @@ from fencepost.nemesis.schedule.reading import parse_fault, references
 Faults = Iterable[Fault | Mapping[str, Any] | str] | Mapping[str, Any]
 
 
-def read_faults(faults: Faults, spec: RunSpec, where: str) -> list[dict[str, Any]]:
-    """Return the faults in the format of a spec. Hand-written ones are marked `asked`: they must be injected.
+def read_faults(faults: Faults, spec: RunSpec, where: str, ready: str) -> GivenSchedule:
+    """Read the faults as `fencepost run` reads a schedule. Raises InputError for a fault that cannot be read.
 
-    Raises InputError for a fault that cannot be read.
+    ready: when a line without a time begins.
     """
-    if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list):
-        mode_for(dict(faults), spec.mode, where)  # raises InputError if the file is for another mode
-        check_field_names(dict(faults), where)
-        for name in own_fields(dict(faults)):
+    file = dict(faults) if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list) else {}
+    if file:
+        mode_for(file, spec.mode, where)  # raises InputError if the file is for another mode
+        check_field_names(file, where)
+        for name in (*own_fields(file), *file.keys() & {"simulation"}):
             place = "cluster.run" if name == "workload" else "the marker"
             warn(f"{where}: only the faults of the schedule are used; give its {name} to {place}")
-        faults = faults["faults"]
+        faults = file["faults"]
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
-    schedule: list[dict[str, Any]] = read_schedule(
-        [_plain(*placed) for placed in enumerate(faults)], where, ready_at(spec.profile), own_names(spec.plugins)
-    )
-    return asked(expanded(schedule, spec.plugins, partial(plugin_info, spec), where), where)
+    schedule = schedule_of([_plain(*placed) for placed in enumerate(faults)], where, spec, ready)
+    if is_spec(file):  # its faults keep the heal that the test has
+        return schedule._replace(written={})
+    for line in schedule._replace(data=file).notes:
+        warn(line)
+    return schedule
 
 
 def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, where: str) -> list[Fault]:

@@ -42,6 +42,7 @@ from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.defaults import (
     QUORUM,
+    QUORUM_SHARE,
     SHAPE,
     TOPICS,
     ClusterSettings,
@@ -49,8 +50,8 @@ from fencepost.harness.property.defaults import (
     partition_names,
 )
 from fencepost.harness.property.examples import expect, note_tested, warn_of
-from fencepost.harness.property.strategies.clusters import spec_for
-from fencepost.harness.property.strategies.faults import fault_at, mild_faults, timing_of
+from fencepost.harness.property.strategies.clusters import needs_quorum, spec_for
+from fencepost.harness.property.strategies.faults import fault_at, mild_faults
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.simulation.spec.operations.kinds import KINDS
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -89,7 +90,7 @@ def _by_machine(strategy: Callable[["ClusterMachine"], st.SearchStrategy[Any]]) 
 _PRODUCE = KINDS["produce"].fields
 _CLIENTS = _by_machine(lambda machine: st.integers(0, machine.clients - 1))
 _PARTITIONS = _by_machine(lambda machine: st.sampled_from(partition_names(machine.topics)))
-_FAULTS = _by_machine(lambda machine: fault_at(st.just(0), timing_of(machine._base), machine.topics, machine.kinds))
+_FAULTS = _by_machine(lambda machine: fault_at(st.just(0), machine._base, machine.topics, machine.kinds))
 
 
 class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
@@ -103,7 +104,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
     duration: the shortest fault period. By default it ends with the last step, or with the last generated fault.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
     topics: the topics, each with two partitions.
-    kinds: the kinds of fault to generate; None for all.
+    kinds: the kinds of fault to generate, or fault lines; None for all.
 
     Set a rule to None to remove it. Raises InputError for an invalid attribute.
     """
@@ -151,8 +152,9 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
             context.watch(OpenedCluster(self._why_failed))
 
     def _choose_quorum(self, settings: ClusterSettings) -> None:
-        """Give half of the generated examples three controllers or ZooKeeper servers, unless their number is set."""
-        if self._generates_faults and settings.open_quorums and draw_chance(0.5):
+        """Give most generated examples three controllers or ZooKeeper servers, unless their number is set."""
+        is_open = self._generates_faults and settings.open_quorums
+        if is_open and (needs_quorum(self.kinds, settings) or draw_chance(QUORUM_SHARE)):
             self._base = spec_for(GeneratedCluster(QUORUM), settings)
             vars(self).update(dict.fromkeys(settings.open_quorums, QUORUM))
             note_cluster(settings.spec, self._base)
@@ -217,7 +219,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
             if not adds_fault or run.rules or run.result.crash or injected_faults(run.result.events):
                 return run
         own = self._faults
-        for fault in mild_faults(self._now_us, self.mode, self.topics, self.kinds):
+        for fault in mild_faults(self._now_us, self._base, self.topics, self.kinds):
             self._faults = [*own, replace(fault, draws=len(own))]
             if not injects_no_fault(self._spec(self._heal_us)):
                 break

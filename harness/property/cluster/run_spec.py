@@ -15,9 +15,11 @@ from fencepost.harness.property.strategies.campaign_runs import CampaignRun, cam
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.simulation.execution.plugin_use import is_unused, unused_parts
-from fencepost.harness.simulation.spec.line_times import long_enough
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
+from fencepost.harness.simulation.spec.fault_times import long_enough, ready_at, ready_with_files
 from fencepost.harness.simulation.spec.operations.reading import read_written
 from fencepost.harness.simulation.spec.spec import (
+    DEFAULT_DURATION_US,
     SHARE,
     TIERED,
     TRANSACTIONS,
@@ -31,6 +33,7 @@ from fencepost.harness.simulation.spec.spec import (
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration, read_duration
 from fencepost.histories.workload import Op
+from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.lines import showing_example
@@ -68,9 +71,10 @@ def spec_of_run(
     settings = _with_arguments(marked, shape, properties, where)
     if isinstance(faults, str | Iterator):
         faults = [faults] if isinstance(faults, str) else list(faults)
-    spec = settings.spec if faults is None else replace(settings.spec, faults=read_faults(faults, settings.spec, where))
-    written = faults["faults"] if isinstance(faults, Mapping) else faults or ()
-    spec = long_enough(spec, written, "duration" in settings.given, where)
+    spec, has_lines = settings.spec, False
+    if faults is not None:
+        settings, schedule = _for_written_faults(settings, faults, where)
+        spec, has_lines = replace(settings.spec, faults=schedule.stored), schedule.has_lines
     cluster = faults.cluster if isinstance(faults, GeneratedFaults) else context.generated
     if isinstance(workload, Iterable) and not isinstance(workload, str | Mapping):
         workload = list(workload)
@@ -91,8 +95,27 @@ def spec_of_run(
     if run is not None and isinstance(workload, list):
         workload = list(run.portable_workload(workload, spec))
     topics = TOPICS if cluster is None else cluster.topics
-    with showing_example(written):
+    with showing_example(has_lines):
         return _with_workload(with_required_quorum(spec), workload, topics, where)
+
+
+def _for_written_faults(settings: ClusterSettings, faults: Faults, where: str) -> tuple[ClusterSettings, GivenSchedule]:
+    """Read the faults, and give the written ones the timeouts, the quorum and the time that the command line would."""
+    spec, is_fixed = settings.spec, "duration" in settings.given
+    has_files = spec.profile == SHORTENED
+    ready = ready_with_files(spec.duration_us if is_fixed else None) if has_files else ready_at(spec.profile)
+    schedule = read_faults(faults, spec, where, ready)
+    if not schedule.written:
+        return settings, schedule
+    if has_files:
+        spec = replace(spec, profile=AS_CONFIGURED, duration_us=spec.duration_us if is_fixed else DEFAULT_DURATION_US)
+    needed = settings.quorums_for([schedule.faults[position] for position in schedule.written])
+    sizes: dict[str, Any] = dict.fromkeys(needed, QUORUM)
+    spec = replace(spec, shape=replace(spec.shape, **sizes))
+    duration_us = long_enough(replace(spec, faults=schedule.stored), schedule.written, is_fixed, where).duration_us
+    if (spec := replace(spec, duration_us=duration_us)) == settings.spec:
+        return settings, schedule
+    return ClusterSettings(spec, settings.given), schedule
 
 
 def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[str], where: str) -> RunSpec:

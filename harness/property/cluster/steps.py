@@ -29,9 +29,10 @@ from fencepost.harness.simulation.workload.clients import membership
 from fencepost.harness.simulation.workload.framing import framed_from
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import split_partition, topic_of
-from fencepost.histories.text.durations import duration, read_duration, seconds
+from fencepost.histories.text.durations import duration, seconds
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OPERATIONS, Injected
 from fencepost.histories.workload import Op
@@ -40,14 +41,13 @@ from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, later
 from fencepost.nemesis.core.spellings import stored_times
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
-from fencepost.nemesis.schedule.lines import UNTIL_HEALED
 
 #: The duration of one step, and the minimum length of the fault period.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000
 #: Topics are always created at this time, so that later steps cannot change the past.
 _CREATED_US = 150_000
 #: Later than any step: the heal of the running simulation, and the duration of a fault that the test will end.
-_FAR_US = read_duration(UNTIL_HEALED)
+_FAR_US = UNTIL_HEALED_US
 
 
 class InjectedFault:

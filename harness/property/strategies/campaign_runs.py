@@ -104,6 +104,7 @@ def _cluster_of(settings: ClusterSettings, seed: int) -> RunSpec:
     spec = replace(
         marked,
         seed=seed,
+        keeps_theme=True,
         shape=Shape(**sizes),
         duration_us=marked.duration_us if "duration" in settings.given else 0,
         workload_kind=marked.workload_kind if "workload" in settings.given else "",
@@ -112,7 +113,7 @@ def _cluster_of(settings: ClusterSettings, seed: int) -> RunSpec:
         varied = with_generated_cluster(replace(spec, draws_cluster=True), keeps_release=True)
         if replace(varied.shape, **sizes) == varied.shape:
             return varied
-    return spec
+    return with_generated_cluster(spec)
 
 
 def kept_faults(draw: st.DrawFn, run: CampaignRun) -> list[Fault]:

@@ -13,8 +13,16 @@ from typing import Any
 from hypothesis import strategies as st
 
 from fencepost.harness.property.context import context
-from fencepost.harness.property.defaults import DURATION_US, QUORUM, SHAPE, ClusterSettings, GeneratedCluster
-from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
+from fencepost.harness.property.defaults import (
+    DURATION_US,
+    QUORUM,
+    QUORUM_SHARE,
+    SHAPE,
+    ClusterSettings,
+    GeneratedCluster,
+)
+from fencepost.harness.property.strategies.fault_lines import split_lines
+from fencepost.harness.runtime.frameworks.of_hypothesis import after_example, draw_chance
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
@@ -22,7 +30,7 @@ from fencepost.histories.text.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 
 #: All strategies of one example agree on it.
-_QUORUMS = st.shared(st.sampled_from((None, QUORUM)), key="fencepost quorum")
+_HAS_QUORUM = st.shared(st.builds(partial(draw_chance, QUORUM_SHARE)), key="fencepost quorum")
 
 
 class GeneratedFaults(list[Fault]):
@@ -55,6 +63,7 @@ def end_us(faults: Iterable[Fault]) -> int:
             begin_us = max(begin_us, middles_us.get(trigger.after or "", 0)) + trigger.delay_us
         if fault.name is not None:
             middles_us[fault.name] = begin_us + fault.duration_us // 2
+        begin_us += ((fault.repeats or 2) - 1) * (fault.every_us or 0)
         last_us = max(last_us, begin_us + fault.duration_us)
     return last_us
 
@@ -70,14 +79,33 @@ def marked_spec(mode: Mode | None, cluster: GeneratedCluster) -> RunSpec:
 
 
 def draw_cluster(
-    draw: st.DrawFn, duration: str | None, topics: Sequence[str], brokers: int | None = None, clients: int | None = None
+    draw: st.DrawFn,
+    duration: str | None,
+    topics: Sequence[str],
+    brokers: int | None = None,
+    clients: int | None = None,
+    kinds: Sequence[str] | None = None,
 ) -> GeneratedCluster:
     """Choose the cluster of the running example.
 
-    Half of the examples have three controllers or ZooKeeper servers, unless the marker gives their number.
+    Most examples have three controllers or ZooKeeper servers, unless the marker gives their number. All do if a line
+    among the `kinds` hits one of them.
     """
-    is_open = context.settings is not None and context.settings.open_quorums
-    return announce(GeneratedCluster(draw(_QUORUMS) if is_open else None, brokers, clients, duration, tuple(topics)))
+    settings, has_quorum = context.settings, False
+    if settings is not None and settings.open_quorums:
+        has_quorum = needs_quorum(kinds, settings) or draw(_HAS_QUORUM)
+    return announce(GeneratedCluster(QUORUM if has_quorum else None, brokers, clients, duration, tuple(topics)))
+
+
+def needs_quorum(kinds: Sequence[str] | None, settings: ClusterSettings) -> bool:
+    """Return whether a line among these kinds hits a controller or a ZooKeeper server, whose number is open."""
+    return bool(settings.quorums_for(line.fault for line in split_lines(kinds, settings.spec)[1]))
+
+
+def fixed_heal_us(spec: RunSpec, cluster: GeneratedCluster) -> int | None:
+    """Return when all faults end, if the marker or the strategy has given the duration."""
+    is_marked = context.settings is not None and "duration" in context.settings.given
+    return spec.duration_us if is_marked or cluster.duration is not None else None
 
 
 def announce(cluster: GeneratedCluster) -> GeneratedCluster:

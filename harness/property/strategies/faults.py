@@ -20,7 +20,8 @@ from typing import Any, NamedTuple
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, TOPICS, GeneratedCluster, partition_names
-from fencepost.harness.property.strategies.clusters import GeneratedFaults, draw_cluster, marked_spec
+from fencepost.harness.property.strategies.clusters import GeneratedFaults, draw_cluster, fixed_heal_us, marked_spec
+from fencepost.harness.property.strategies.fault_lines import FaultLine, check_lines, split_lines
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.strategies.random_source import SEEDS, HypothesisRandomSource, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
@@ -35,7 +36,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
+from fencepost.nemesis.core.faults import Fault, Trigger, later, sorted_by_time
 from fencepost.nemesis.core.fields import FIELDS, FaultError
 from fencepost.nemesis.generators import groups, registry
 from fencepost.nemesis.generators.generator import Context
@@ -129,14 +130,19 @@ def faults(
     duration: the run's fault period, such as "4s"; by default the marker's. Without either, faults begin in the first
     4 s, and the period lasts until they have ended.
     topics: the topics whose replicas can be targets.
-    kinds: the kinds of fault to choose from, in the words of `--faults`, such as `["crash"]`; None for all.
+    kinds: the kinds of fault to choose from, in the words of `--faults`, such as `["crash"]`; None for all. An entry
+    can also be a line, such as "pause the controller for 1s..5s". Its ranges, and the times that it leaves out, are
+    drawn and shrunk.
     """
-    cluster = draw_cluster(draw, duration, topics)
-    return draw(_faults(timing_of(marked_spec(mode, cluster)), topics, kinds))
+    cluster = draw_cluster(draw, duration, topics, kinds=kinds)
+    spec = marked_spec(mode, cluster)
+    return draw(_faults(spec, topics, kinds, fixed_heal_us(spec, cluster)))
 
 
-def _faults(timing: FaultTiming, topics: Sequence[str], kinds: Sequence[str] | None) -> st.SearchStrategy[Fault]:
-    return fault_at(_grid(BEGIN_US, timing.end_us - _AT_US, _AT_US), timing, topics, kinds)
+def _faults(
+    spec: RunSpec, topics: Sequence[str], kinds: Sequence[str] | None, heal_us: int | None
+) -> st.SearchStrategy[Fault]:
+    return fault_at(_grid(BEGIN_US, spec.duration_us - _AT_US, _AT_US), spec, topics, kinds, heal_us)
 
 
 def _almost_us(context: Context) -> int:
@@ -160,33 +166,64 @@ def _lengths_us(timing: FaultTiming) -> list[int]:
     return sorted(lengths_us)
 
 
-@st.composite
+class UnplacedFault(NamedTuple):
+    """A generated fault that begins at 0, unless it comes from a line with a time."""
+
+    fault: Fault
+    line: FaultLine | None = None
+
+    def at(self, at_us: int, heal_us: int | None = None) -> Fault:
+        """Return the fault at this time. heal_us: when all faults end, if the test has given that."""
+        return later(self.fault, at_us) if self.line is None else self.line.placed(self.fault, at_us, heal_us)
+
+
 def fault_at(
-    draw: st.DrawFn,
     times: st.SearchStrategy[int],
-    timing: FaultTiming,
+    spec: RunSpec,
     topics: Sequence[str],
     kinds: Sequence[str] | None,
-) -> Fault:
-    """Generate one fault that starts at one of these times, or at a failpoint after it.
+    heal_us: int | None = None,
+) -> st.SearchStrategy[Fault]:
+    """Generate one fault that starts at one of these times, or at a failpoint after it."""
+    return st.builds(UnplacedFault.at, unplaced_faults(spec, topics, kinds, heal_us), times, st.just(heal_us))
 
-    Every fault uses the same few draws, because Hypothesis shrinks by deleting only short runs of draws.
-    """
+
+def unplaced_faults(
+    spec: RunSpec, topics: Sequence[str], kinds: Sequence[str] | None, heal_us: int | None
+) -> st.SearchStrategy[UnplacedFault]:
+    """Generate one fault of these kinds or lines. Raises InputError for a line that does not fit the cluster."""
+    (named, lines), timing = split_lines(kinds, spec), timing_of(spec)
+    check_lines(lines, spec, topics, heal_us is not None)
+    of_kinds = [_of_kinds(timing, topics, named).map(UnplacedFault)] if named or not lines else []
+    return st.one_of(*(_of_line(line, timing, spec) for line in lines), *of_kinds)
+
+
+@st.composite
+def _of_line(draw: st.DrawFn, line: FaultLine, timing: FaultTiming, spec: RunSpec) -> UnplacedFault:
+    return UnplacedFault(line.drawn(draw, _lengths_us(timing), spec), line)
+
+
+@st.composite
+def _of_kinds(draw: st.DrawFn, timing: FaultTiming, topics: Sequence[str], kinds: Sequence[str] | None) -> Fault:
+    """Every fault uses the same few draws, because Hypothesis shrinks by deleting only short runs of draws."""
     mode = timing.side
     chosen = _kinds(kinds, "migration" if timing.is_migration else mode)
     kind, fields, point, hit = draw(st.sampled_from(_variants(mode, chosen, _points(mode))))
-    at_us = draw(times)
     target = draw(_targets(mode, _on_topics(timing, topics).partitions))
     length_us = draw(st.sampled_from(_lengths_us(timing)))
     if KINDS[kind].has_target:
         fields = {"target": target, **fields}
     if point is None:
-        return Fault(kind, length_us, at_us, draws=0, **fields)
-    return Fault(kind, length_us, None, Trigger(point, hit, at_us), draws=0, **fields)
+        return Fault(kind, length_us, 0, draws=0, **fields)
+    return Fault(kind, length_us, None, Trigger(point, hit), draws=0, **fields)
 
 
-def mild_faults(at_us: int, mode: Mode, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
+def mild_faults(at_us: int, spec: RunSpec, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
     """Yield a few short faults of each kind, the mildest first, on the targets that most clusters have."""
+    mode, (kinds, lines) = spec.mode, split_lines(kinds, spec)
+    yield from (later(replace(line.fault, up_to=None, every_us=None, repeats=None), at_us) for line in lines)
+    if lines and not kinds:
+        return
     variants = _variants(mode, _kinds(kinds, mode), _points(mode))
     roles = (
         {"role": "leader", "partition": f"{topics[0]}-0"},
@@ -333,19 +370,29 @@ def schedules(
 
     `faults` documents the other arguments.
     """
-    cluster = draw_cluster(draw, duration, topics)
-    return GeneratedFaults(draw_schedule(draw, marked_spec(mode, cluster), topics, kinds, max_size), cluster)
+    cluster = draw_cluster(draw, duration, topics, kinds=kinds)
+    spec = marked_spec(mode, cluster)
+    return GeneratedFaults(draw_schedule(draw, spec, topics, kinds, max_size, fixed_heal_us(spec, cluster)), cluster)
 
 
 def draw_schedule(
-    draw: st.DrawFn, spec: RunSpec, topics: Sequence[str], kinds: Sequence[str] | None = None, max_size: int = 6
+    draw: st.DrawFn,
+    spec: RunSpec,
+    topics: Sequence[str],
+    kinds: Sequence[str] | None = None,
+    max_size: int = 6,
+    heal_us: int | None = None,
+    min_size: int = 0,
 ) -> list[Fault]:
-    """Draw a schedule for the spec's cluster."""
+    """Draw a schedule for the spec's cluster. heal_us: when all faults end, if the test has given that."""
     timing = timing_of(spec)
-    single = _faults(timing, topics, kinds).map(_alone)
-    parts = draw(st.lists(single | _episodes(timing, topics) if kinds is None else single, max_size=max_size))
-    if kinds is not None and len(parts) < max_size and draw_chance(FAILOVER_SHARE):
-        episodes = failovers(draw, Stream(draw(SEEDS), "failovers"), spec, topics, kinds)
+    single = _faults(spec, topics, kinds, heal_us).map(_alone)
+    parts = draw(
+        st.lists(single | _episodes(timing, topics) if kinds is None else single, min_size=min_size, max_size=max_size)
+    )
+    named, lines = split_lines(kinds, spec)
+    if kinds is not None and (named or not lines) and len(parts) < max_size and draw_chance(FAILOVER_SHARE):
+        episodes = failovers(draw, Stream(draw(SEEDS), "failovers"), spec, topics, named)
         if not draw_chance(_KEEPS_LENGTHS):
             episodes = [replace(fault, duration_us=min(fault.duration_us, _DURATION_US)) for fault in episodes]
         parts.append(episodes[: max_size - len(parts)])

@@ -14,18 +14,34 @@ from hypothesis import strategies as st
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import BEGIN_US, TOPICS, ClusterSettings, GeneratedCluster
 from fencepost.harness.property.strategies.campaign_runs import campaign_run, kept_faults, kept_operations
-from fencepost.harness.property.strategies.clusters import GeneratedFaults, announce, draw_cluster, marked_spec
-from fencepost.harness.property.strategies.faults import FAILOVER_SHARE, failovers, fault_at, numbered, timing_of
+from fencepost.harness.property.strategies.clusters import (
+    GeneratedFaults,
+    announce,
+    draw_cluster,
+    fixed_heal_us,
+    marked_spec,
+)
+from fencepost.harness.property.strategies.fault_lines import split_lines
+from fencepost.harness.property.strategies.faults import (
+    FAILOVER_SHARE,
+    UnplacedFault,
+    draw_schedule,
+    failovers,
+    numbered,
+    unplaced_faults,
+)
 from fencepost.harness.property.strategies.operations import USUAL, ClientOperation, bursts, operation_at, steady_load
 from fencepost.harness.property.strategies.random_source import SEEDS, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import Fault, later, sorted_by_time
+from fencepost.nemesis.core.faults import Fault, sorted_by_time
 
 #: (whether the step is a fault, its delay after the previous step)
 _BEGINNINGS = [(is_fault, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for is_fault in (False, True)]
 _STEPS = 10
+#: A steady load meets at most this many faults from lines.
+_LINES = 3
 #: The chance that a new case is the run of a campaign. Hypothesis goes on to vary only sequences of steps, so
 #: about half of the examples are such runs.
 _CAMPAIGN_SHARE = 0.7
@@ -64,31 +80,35 @@ def faults_and_workloads(
     )
     if is_open and settings is not None and mode in (None, settings.spec.mode) and draw_chance(_CAMPAIGN_SHARE):
         return _campaign_case(draw, settings)
-    cluster = draw_cluster(draw, duration, topics, brokers, clients)
+    cluster = draw_cluster(draw, duration, topics, brokers, clients, kinds)
     spec = marked_spec(mode, cluster)
+    heal_us, (named, lines) = fixed_heal_us(spec, cluster), split_lines(kinds, spec)
+    fault = unplaced_faults(spec, topics, kinds, heal_us)
     if max_size is None and draw_chance(FAILOVER_SHARE):
         rng = Stream(draw(SEEDS), "failovers")
         load = steady_load(rng, spec, topics, functions)
-        faults = sorted_by_time(failovers(draw, rng, spec, topics, kinds))
-        return FaultsAndWorkload(numbered(faults, cluster), draw(part_of(load)))
+        faults = failovers(draw, rng, spec, topics, named) if named or not lines else []
+        if lines:
+            texts = [line.text for line in lines]
+            faults += draw_schedule(draw, spec, topics, texts, _LINES, heal_us, min_size=0 if faults else 1)
+        return FaultsAndWorkload(numbered(sorted_by_time(faults), cluster), draw(part_of(load)))
     at_us = BEGIN_US
     case = FaultsAndWorkload([], [])
-    fault = fault_at(st.just(BEGIN_US), timing_of(spec), topics, kinds)
     burst = bursts(operation_at(BEGIN_US, spec.shape.clients, spec.shape.brokers, topics, functions))
 
-    def step_after(beginning: tuple[bool, int]) -> st.SearchStrategy[tuple[int, Fault | list[ClientOperation]]]:
+    def step_after(beginning: tuple[bool, int]) -> st.SearchStrategy[tuple[int, UnplacedFault | list[ClientOperation]]]:
         is_fault, delay_us = beginning
-        action: st.SearchStrategy[Fault | list[ClientOperation]] = fault if is_fault else burst
+        action: st.SearchStrategy[UnplacedFault | list[ClientOperation]] = fault if is_fault else burst
         return st.tuples(st.just(delay_us), action)
 
     steps = st.sampled_from(_BEGINNINGS).flatmap(step_after)
-    # Every step is generated for BEGIN_US, when the cluster is up. The loop moves it to its place on the timeline.
+    # Every burst is generated for BEGIN_US, when the cluster is up. The loop moves it to its place on the timeline.
     for pause_us, step in draw(st.lists(steps, max_size=_STEPS if max_size is None else max_size)):
         at_us += pause_us
         if at_us >= spec.duration_us:
             break
-        if isinstance(step, Fault):
-            case.faults.append(later(step, at_us - BEGIN_US))
+        if isinstance(step, UnplacedFault):
+            case.faults.append(step.at(at_us, heal_us))
         else:
             case.workload.extend(
                 ClientOperation({**operation, "at_us": operation["at_us"] + at_us - BEGIN_US}) for operation in step

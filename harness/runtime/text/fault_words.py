@@ -8,6 +8,7 @@ the optional parameters of all kinds.
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.text.durations import rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.events import is_of_application
@@ -51,6 +52,8 @@ def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:
         words += f" of {own or _target_words(fault.target, names)}"
     if fault.remains:
         words += " until the end"
+    elif fault.duration_us == UNTIL_HEALED_US:
+        words += " until the heal"
     elif fault.duration_us:
         words += f" for {rounded_duration(fault.duration_us)}"
     if fault.until:

@@ -8,13 +8,13 @@ from typing import Any
 from fencepost.harness.simulation.plugins.parts import PartKind, RunInfo
 from fencepost.harness.simulation.plugins.plugin import Plugin, functions_in, running
 from fencepost.histories.errors import InputError, PluginError
-from fencepost.histories.text.durations import read_duration
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.nemesis.core.faults import Fault, later, schedule_data
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.target_text import plugin_target
 from fencepost.nemesis.generators.selection import ALL, PLUGIN_PREFIX
-from fencepost.nemesis.schedule.lines import UNTIL_HEALED, typed_fault
+from fencepost.nemesis.schedule.lines import typed_fault
 from fencepost.nemesis.schedule.reading import renamed, schedule_from_data
 
 #: Returns a new `RunInfo`, whose random numbers depend on this name.
@@ -106,7 +106,7 @@ def expanded(schedule: Any, plugins: Sequence[Plugin], info_of: InfoOf, where: s
             faults.append(data)
             continue
         # A line and a `Fault` get one of these durations if the user has given none.
-        if data.get("duration_us") in (0, read_duration(UNTIL_HEALED)):
+        if data.get("duration_us") in (0, UNTIL_HEALED_US):
             del data["duration_us"]
         if data.keys() != {"kind", "at_us"} or type(data["at_us"]) is not int:
             raise InputError(f'{where}: fault {index}: {name} is a plugin\'s fault; give it "at", and nothing else')

@@ -18,7 +18,6 @@ from fencepost.harness.simulation.schedules.schedule_file import asked, read_sch
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.store import read_json
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.bugs.catalogue import all_bugs
@@ -64,5 +63,5 @@ def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> Bug
     # `asked` marks the faults as required: they are injected even if they destroy data.
     spec["faults"] = asked(read_schedule(data, where), where)
     spec["workload"] = read_workload(data["workload"], where)
-    run = spec_from_data({"seed": 1, "bugs": [bug_id], "coordinator_hash": ABSOLUTE, **spec}, where)
+    run = spec_from_data({"seed": 1, "bugs": [bug_id], **spec}, where)
     return BugReproduction(data["about"], all_bugs()[bug_id].versions, data["fix"], run)

@@ -17,16 +17,15 @@ These JSON fields show where the data comes from:
 - `target`, at the top level, marks the spec of a run on real servers. Only its faults are used.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from fencepost.harness.simulation.plugins.faults import expanded, own_names
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
-from fencepost.harness.simulation.spec.spec import MIN_DURATION_US, RunSpec, plugin_info, with_required_quorum
+from fencepost.harness.simulation.spec.spec import MIN_DURATION_US, RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec.written_faults import read_written_faults
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
@@ -37,8 +36,9 @@ from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.properties_file import Property
 from fencepost.nemesis.core.faults import Fault, as_requested
-from fencepost.nemesis.core.spellings import stored_form, stored_times
-from fencepost.nemesis.schedule.lines import showing_example, typed_fault
+from fencepost.nemesis.core.spellings import stored_times
+from fencepost.nemesis.schedule.lines import showing_example
+from fencepost.nemesis.schedule.lint import without_effect
 
 #: The fields with which a schedule replaces the generated workload and the default duration.
 _FIELDS = ("workload", "duration", "duration_us")
@@ -54,7 +54,18 @@ _OPTIONS = {
     "strict": "--strict",
     "plugin": "--plugin",
     "plugins": "--plugin",
+    "seed": "--seed",
+    "profile": "--profile",
+    "clients": "--clients",
+    "combined": "--combined",
+    "kafka_version": "--kafka-version",
+    "as_released": "--as-released",
+    "fault": "it in `faults`",
 }
+#: The fields that are meant as comments. Any other unknown one gets a note.
+_COMMENTS = ("about", "comment", "description", "name", "note", "title", "_", "#", "$", "//")
+#: Earlier releases stored a line without `for` like this. Copied out of such a run, it still lasts until the heal.
+_OPEN_ENDED = {"asked": True, "duration_us": 86_400_000_000}
 _EXAMPLES = Path(__file__).with_name("examples")
 
 
@@ -65,6 +76,7 @@ class GivenSchedule(NamedTuple):
     source: its path.
     faults: hand-written ones are required.
     stored: the same for `spec.json`, with only the fields that the user has written.
+    written: the positions of the faults that the user has written, each with its line if it was one.
     """
 
     data: Any
@@ -72,6 +84,27 @@ class GivenSchedule(NamedTuple):
     faults: list[Fault]
     stored: list[dict[str, Any]]
     is_example: bool
+    written: Mapping[int, str | None]
+
+    @property
+    def has_lines(self) -> bool:
+        """Whether the user has written a fault as a line."""
+        return any(self.written.values())
+
+    @property
+    def notes(self) -> list[str]:
+        """A sentence for each field that is accepted, and has no effect."""
+        is_own = isinstance(self.data, dict) and not is_spec(self.data) and "target" not in self.data
+        known = (*_FIELDS, "faults", "mode", "simulation", *(("steps", "cluster") if is_procedure(self.data) else ()))
+        unknown = [name for name in self.data if name not in known and not name.startswith(_COMMENTS)] if is_own else []
+        return [
+            *(f'{self.source}: {name!r:.60} has no effect; put a comment into "about"' for name in unknown),
+            *(
+                f"{self.source}: fault {position}: {useless}"
+                for position in self.written
+                for useless in without_effect(self.faults[position])
+            ),
+        ]
 
     def refuse_own(self, names: tuple[str, ...], why: str) -> None:
         """Raise InputError if the user has written one of these fields, and the command would not use it."""
@@ -107,19 +140,34 @@ def given_schedule(
         raise InputError(f"--fault: {source} is a stored run, which has its own faults; leave one of them out")
     if lines and isinstance(faults := data.get("faults") if isinstance(data, dict) else data, list):
         faults += lines
-    return schedule_of(data, source, spec, ready)._replace(is_example=not given.exists())
+    schedule = schedule_of(data, source, spec, ready)
+    if given.exists():
+        return schedule
+    # An example has its own faults first, and the duration that they need.
+    own = len(written_faults(data)) - len(lines)
+    written = {position: line for position, line in schedule.written.items() if position >= own}
+    return schedule._replace(is_example=True, written=written)
 
 
 def schedule_of(data: Any, source: str, spec: RunSpec | None = None, ready: str = "0s") -> GivenSchedule:
     """Read the content of a schedule file, with the arguments of `given_schedule`. Raises InputError."""
-    stored = read_schedule(data, source, ready, own_names(spec.plugins) if spec else ())
-    if spec is not None:
-        spec = replace(spec, mode=mode_for(data, None, source)) if own_mode(data) else spec
-        stored = expanded(stored, spec.plugins, partial(plugin_info, spec), source)
-    if not is_spec(data):
-        with showing_example(written_faults(data)):
-            stored = asked(stored, source)
-    return GivenSchedule(data, source, check_faults(stored, source), stored, False)
+    if not isinstance(faults := written_faults(data), list):
+        check_faults(faults, source)  # only to raise InputError
+    if spec is not None and own_mode(data):
+        spec = replace(spec, mode=mode_for(data, None, source))
+    read = list(read_written_faults(faults, source, ready, spec))
+    stored = [fault.stored for fault in read]
+    if is_spec(data):
+        return GivenSchedule(data, source, check_faults(stored, source), stored, False, {})
+    with showing_example(any(fault.line for fault in read)):
+        stored = asked(stored, source)
+    schedule = check_faults(stored, source)
+    written = {
+        position: one.line
+        for position, one in enumerate(read)
+        if not schedule[position].is_generated and not _OPEN_ENDED.items() <= one.stored.items()
+    }
+    return GivenSchedule(data, source, schedule, stored, False, written)
 
 
 def examples() -> dict[str, Path]:
@@ -132,16 +180,13 @@ def procedures() -> dict[str, Path]:
     return {path.stem: path for path in sorted(_EXAMPLES.with_name("procedures").glob("*.json"))}
 
 
-def read_schedule(data: Any, where: str, ready: str = "0s", own: Sequence[str] = ()) -> Any:
+def read_schedule(data: Any, where: str) -> Any:
     """Return the faults in the form of `spec.json`. Data that is not a schedule is returned for the caller to refuse.
 
-    ready: when a fault begins that is a line without a time. own: the plugins' faults and targets.
     Raises InputError, which names the fault and the field.
     """
-    if not isinstance(faults := written_faults(data), list):
-        return faults
-    written = (typed_fault(fault, ready, own) if isinstance(fault, str) else fault for fault in faults)
-    return [stored_form(fault, f"{where}: fault {index}", own) for index, fault in enumerate(written)]
+    faults = written_faults(data)
+    return [fault.stored for fault in read_written_faults(faults, where)] if isinstance(faults, list) else faults
 
 
 def written_faults(data: Any) -> Any:
@@ -156,6 +201,8 @@ def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
         return
     if is_procedure(data) and not takes_steps:
         raise InputError(f"{where}: only `fencepost run` and `fencepost campaign` take a schedule with steps")
+    if is_hand_written and not isinstance(data.get("simulation", {}), dict):
+        raise InputError(f'{where}: simulation must be an object, such as {{"brokers": 4}}')
     for name, value in data.items():
         if is_hand_written and name not in (*_FIELDS, "faults") and not (name == "steps" and is_procedure(data)):
             _check_comment(name, value, where)

@@ -51,6 +51,8 @@ from fencepost.harness.simulation.spec.setting_ranges import (
 from fencepost.harness.simulation.spec.spec import (
     ON_ZOOKEEPER,
     RunSpec,
+    config_of,
+    theme_in,
     uses_share_groups,
     uses_tiered_topics,
     uses_transactions,
@@ -71,7 +73,7 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 from fencepost.nemesis.generators.selection import ALL
-from fencepost.nemesis.generators.themes import Theme, theme_of
+from fencepost.nemesis.generators.themes import Theme
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 
 #: The source of a generated setting. It is stored in `spec.json`.
@@ -162,18 +164,13 @@ def given_producer_properties(spec: RunSpec) -> dict[str, str]:
     return {name: value for name, value in spec.producer_properties.items() if spec.sources.get(name) != GENERATED}
 
 
-def theme_in(spec: RunSpec) -> Theme | None:
-    """Return the theme of the spec's seed, if the seed chooses the cluster, the workload and any kind of fault."""
-    is_generated = spec.draws_cluster and spec.faults is None and spec.workload is None and spec.procedure is None
-    has_brokers = spec.shape.brokers >= min(_BROKERS)[0]
-    return theme_of(spec.seed) if is_generated and has_brokers and ALL in spec.draw_from.split(",") else None
-
-
 def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpec:
     """Return the spec with the cluster of its seed, if `draws_cluster` is set and nothing else fixes the cluster.
 
     keeps_release: the seed does not choose the newest release.
     """
+    if not spec.draws_cluster and uses_transactions(spec) and not uses_transactions(replace(spec, keeps_theme=False)):
+        return _with_transactions_of_theme(spec)
     # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
@@ -197,6 +194,14 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
         # A named release decides about eligible leader replicas, so the seed must not.
         needed = {_ELR_SETTING: "false"} | spec.release.with_defaults(needed)
     return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
+
+
+def _with_transactions_of_theme(spec: RunSpec) -> RunSpec:
+    """Mark version 1 of their protocol as generated, so that the clients avoid its known risk."""
+    if config_of(spec).kafka.transaction_version > 1:
+        return spec
+    properties, sources = {TRANSACTION_VERSION: "1"} | spec.properties, spec.sources | {TRANSACTION_VERSION: GENERATED}
+    return replace(spec, properties=properties, sources=sources)
 
 
 def _with_large_quorum(shape: Shape, spec: RunSpec) -> Shape:

@@ -1,5 +1,6 @@
 """Refuses faults that are impossible in a spec's cluster."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -61,8 +62,10 @@ def plain_schedule(spec: RunSpec) -> list[Fault]:
     return occurrences(spec.schedule, partial(Stream, spec.seed), None if spec.procedure else spec.duration_us)
 
 
-def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
-    """Raise InputError if the schedule is impossible in the spec's cluster."""
+def check_schedule_fits(
+    spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool, groups: Sequence[str] | None = None
+) -> None:
+    """Raise InputError if the schedule is impossible in the spec's cluster. groups: those of its workload."""
     faults, topology = spec.schedule, topology_of(spec, config, where)
     plain_schedule(spec)  # only to raise InputError
     try:
@@ -77,6 +80,6 @@ def check_schedule_fits(spec: RunSpec, config: EffectiveConfig, where: str, hand
             }
             if config.kafka.remote_storage_enable:
                 partitions[REMOTE_METADATA_TOPIC] = config.kafka.remote_metadata_partitions
-            check_hand_written(faults, topology, partitions, spec.duration_us, where)
+            check_hand_written(faults, topology, partitions, spec.duration_us, where, groups)
     except FaultError as error:
         raise WrongFaultError.of(error) from None

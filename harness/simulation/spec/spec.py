@@ -54,6 +54,7 @@ from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.core.targets import members, wanted_count
 from fencepost.nemesis.generators.registry import SINGLE_SEED
 from fencepost.nemesis.generators.selection import ALL, use_of
+from fencepost.nemesis.generators.themes import LEAST_NODES, Theme, is_selected, theme_of
 from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
@@ -71,6 +72,7 @@ GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 _PROCEDURE_LIMIT_US = 3_600_000_000
 #: A cluster needs this long to start.
 MIN_DURATION_US = 1_000_000
+MAX_DURATION_US = 24 * 3600 * 1_000_000
 #: A profile is a set of default settings. These two have shortened timeouts.
 _SHORT_TIMES = ("campaign", SHORTENED)
 #: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
@@ -108,6 +110,7 @@ class RunSpec:
     plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
     kafka_code: the classes of Kafka that make the controller's decisions. Set it with `with_kafka_code`.
     coordinator_hash: the formula for the partition of a group or a transactional id. Only a stored spec needs "masked".
+    keeps_theme: the seed has its theme even without `draws_cluster`, if the cluster allows it. Not stored.
     """
 
     seed: int
@@ -140,6 +143,7 @@ class RunSpec:
     plugins: Sequence[Any] = ()
     kafka_code: KafkaCode | None = None
     coordinator_hash: CoordinatorHash = ABSOLUTE
+    keeps_theme: bool = False
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -311,6 +315,17 @@ def names_own_workload(spec: RunSpec) -> bool:
     return spec.workload_kind not in ("", *WORKLOADS)
 
 
+def theme_in(spec: RunSpec) -> Theme | None:
+    """Return the theme of the spec's seed, if it generates the faults and the workload, and the cluster allows that."""
+    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None
+    theme = theme_of(spec.seed) if is_generated and (spec.draws_cluster or spec.keeps_theme) else None
+    if theme is None or spec.shape.brokers < LEAST_NODES:
+        return None
+    if theme == Theme.CONTROLLER and spec.mode == "kraft" and spec.shape.controllers < LEAST_NODES:
+        return None
+    return theme if is_selected(theme, spec.draw_from, spec.mode) else None
+
+
 def uses_transactions(spec: RunSpec) -> bool:
     """Return whether the spec's workload has transactions, or will have them when it is generated."""
     if spec.workload is not None:
@@ -321,6 +336,9 @@ def uses_transactions(spec: RunSpec) -> bool:
         return True
     # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
     is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_of(spec.mode, spec.seed)
+    if not spec.draws_cluster and theme_in(spec) == Theme.PRODUCER:
+        # The user's own files and producers need not be fit for transactions.
+        is_chosen = spec.profile == "campaign" and not spec.producer_properties and not spec.workload_kind
     return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
 
 

@@ -139,7 +139,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     else:
         spec = with_canary(spec, config, times)
     # Clear the requests for a random cluster and for a kind of workload: nothing is left to generate.
-    spec = replace(spec, faults=faults, draws_cluster=False, workload_kind="")
+    spec = replace(spec, faults=faults, draws_cluster=False, keeps_theme=False, workload_kind="")
     return spec if all(fault.is_plain for fault in spec.schedule) else spec.with_schedule(plain_schedule(spec))
 
 
@@ -309,6 +309,15 @@ def _may_mix_group_settings(spec: RunSpec, config: EffectiveConfig) -> bool:
     has_random_cluster = spec.draws_cluster
     has_random_assignor = _is_chosen_by_seed(spec, "partition.assignment.strategy")
     return has_random_cluster and (config.client.uses_consumer_protocol or has_random_assignor)
+
+
+def groups_of(spec: RunSpec) -> list[str] | None:
+    """Return the groups that the spec's workload has, or will have. None for a procedure, which invents its own."""
+    if spec.procedure is not None:
+        return None
+    if spec.workload is not None:
+        return sorted({operation.group for operation in spec.operations if operation.group})
+    return [*GROUPS, *[PIPELINE] * uses_transactions(spec), *SHARE_GROUPS * uses_share_groups(spec)]
 
 
 def _targeted_partitions(spec: RunSpec, config: EffectiveConfig) -> tuple[str, ...]:

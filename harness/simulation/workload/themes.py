@@ -3,8 +3,7 @@
 from dataclasses import replace
 from operator import attrgetter
 
-from fencepost.harness.simulation.spec.generated_cluster import theme_in
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.spec import RunSpec, theme_in, uses_transactions
 from fencepost.harness.simulation.workload.clients import Operations
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.kernel.randomness import Stream

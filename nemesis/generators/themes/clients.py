@@ -38,7 +38,8 @@ def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
             opening.perform(client, member)
         opening.wait(3)
     late_us = max(timing.client_session_us, timing.broker_request_timeout_us) + 12 * beat_us
-    end_us = opening.now_us + late_us + 5 * beat_us * has_member_epochs
+    expired_us = opening.now_us + timing.client_session_us + 3 * beat_us
+    end_us = opening.now_us + late_us + 9 * beat_us * has_member_epochs
     held = _hold_commit(opening, 1, expiring, timing.client_session_us + 2 * beat_us)
     # Its heartbeats would keep the member in its group.
     opening.inject(Fault("pause", timing.client_session_us + beat_us, target=hit_by(held)), after(held))
@@ -46,15 +47,23 @@ def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
     if has_member_epochs:
         opening.hold("OffsetCommitRequest", late_us, node(FIRST_CLIENT_ID + 4))
     for _ in range(3):
-        opening.perform(3, static)
+        # A member that has got its partitions late has read nothing yet, and would have nothing to commit.
+        for client, member in ((3, static), *[(4, modern)] * has_member_epochs):
+            opening.perform(client, member)
         opening.wait(2)
     if has_member_epochs:
         opening.perform(5, modern)
-    # Client 3 is part of the next generation, but does not hear of it.
-    opening.hold("JoinGroupResponse", 8 * beat_us, receiver=FIRST_CLIENT_ID + 3)
-    opening.perform(2, _member(opening, "replacing") | Op(restart="crash"))
-    opening.wait(5)
-    opening.perform(3, static | Op("commit-offsets"))
+    dynamic = _member(opening, "replacing")
+    opening.perform(2, dynamic | Op(restart="crash"))
+    opening.wait(8)
+    opening.perform(2, dynamic)
+    # Client 2 is part of the next generation, but does not hear of it. Client 3 leads the group, and makes it stable
+    # meanwhile. In a rebalance, the commit would be refused whatever its generation.
+    opening.now_us = max(opening.now_us, expired_us)
+    opening.hold("JoinGroupResponse", 8 * beat_us, receiver=FIRST_CLIENT_ID + 2)
+    opening.perform(1, dynamic | Op(restart="crash"))
+    opening.wait(6)
+    opening.perform(2, dynamic | Op("commit-offsets"))
     opening.now_us = max(opening.now_us, end_us)
 
 

@@ -65,6 +65,10 @@ def test_the_run_is_long_enough_for_its_lines(fencepost: Command) -> None:
         (("--fault", "slow broker 2 latency=1s latency=1ms"), "latency twice"),
         (("--fault", "paws broker 2"), "did you mean pause?"),
         (("--fault", "kill broker 2", "--faults", "kill"), "--fault"),
+        (("--fault", "kill broker 2", "--faults", "all"), "--faults: cannot be used"),
+        (("--fault", "kill broker 1 for 24h", "--duration", "10s"), "needs 86402 s"),
+        (("--fault", "kill broker 1 for 24h"), "at most 24h"),
+        (("--fault", "kill coordinator biling"), "did you mean billing?"),
         (("--fault", "kill broker 2 at 100h"), "at most 24h"),
         (("--fault", "slow-controller broker 1 delay=5ms for 1s"), "needs a controller"),
         (("--duration", "1000000h"), "at most 24h"),
@@ -139,7 +143,6 @@ def test_a_family_without_an_injected_member_is_unknown() -> None:
     assert [gap.partition(",")[0] for gap in gaps] == ["--faults names delay"]
 
 
-@pytest.mark.fencepost(controllers=3)
 def test_a_test_gives_a_line_to_its_cluster(cluster) -> None:
     result = cluster.run(["pause active-controller for 3s"]).assert_valid().result
     assert result.spec.duration_us == 7_000_000

@@ -14,7 +14,7 @@ from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.strategies.faults import schedules
 from fencepost.harness.results.analysis.fault_effects import fault_effects
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.line_times import long_enough
+from fencepost.harness.simulation.spec.fault_times import long_enough
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_families import family_of

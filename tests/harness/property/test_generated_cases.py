@@ -68,7 +68,7 @@ def test_the_arguments_of_the_run_and_of_the_strategy_win(cluster: ClusterUnderT
 def test_a_written_fault_keeps_the_default_cluster(cluster: ClusterUnderTest) -> None:
     kill = Fault("kill", at="1s", duration="20s", target="broker")
     specs = specs_of(cluster, faults_and_workloads().map(lambda case: ([*case.faults, kill], case.workload)))
-    assert {(spec.shape, spec.duration_us) for spec in specs} == {(cluster.spec.shape, 4_000_000)}
+    assert {(spec.shape, spec.duration_us) for spec in specs} == {(cluster.spec.shape, 23_000_000)}
 
 
 @pytest.mark.parametrize("kinds", [None, ["pause"]])

@@ -42,11 +42,51 @@ def read(line: str, *own: str) -> Fault:
         ("reassign orders-0 to brokers 2,3", "reassign-partition partition=orders-0 replicas=2,3"),
         ("reassign orders-0 to brokers 2,3", "reassign-partition partition=orders-0 replicas=[2,3]"),
         ("unclean election for orders-0", "elect-leader partition=orders-0 election=unclean"),
+        ("kill the controller for 3s", "kill active-controller for 3s"),
+        ("remove the controller", "remove-controller active-controller"),
+        ("partition broker 1 from its controller", "cut-roles broker 1 other=active-controller"),
+        ("kill one of the controllers", "kill controller"),
+        ("kill the controller 102", "kill controller 102"),
+        ("isolate a minority", "isolate a minority of servers"),
+        ("pause the coordinator of group billing", "pause group-coordinator billing"),
+        ("clock-jump broker 1 back by 1..5s", "clock-jump broker 1 offset=-5s..-1s"),
         ("fail for 1s Produce with X on broker 1", "fail broker 1 request=Produce error=X duration=1s"),
     ],
 )
 def test_a_line_becomes_the_fields_of_a_kind(line: str, same: str) -> None:
-    assert read(line) == read(same) == read(str(fault_line(read(line).to_data())))
+    assert read(line) == read(same)
+    assert read(line).up_to or read(line) == read(str(fault_line(read(line).to_data())))
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("kill connections of broker 1", "kill hits no connections"),
+        ("kill random brokers", "does not say how many"),
+        ("kill random broker 1", "no meaning with the ids"),
+        ("isolate the other brokers", "refers to the other end"),
+        ("kill broker 1 gently", "'gently' has no meaning after '1'"),
+        ("kill brokers one by one", "only `restart`"),
+        ("rolling-restart brokers at once", "not at once"),
+        ("halves broker 1", "a target has no effect"),
+        ("kill broker 1 others=clients", "`others` has no effect"),
+        ("expire-session broker 1 for 5s", "a duration has no effect"),
+        ("slow broker 1 back by 1s", "only a clock"),
+        ("clock-jump broker 1 forward by -1s", "no sign"),
+        ("unclean election orders-0 preferred", "either preferred or unclean"),
+        ("reassign orders-0 to controller 2", "ids of brokers"),
+        ("kill transaction-coordinator txn-0 now", "'now' has no meaning"),
+    ],
+)
+def test_a_word_without_a_meaning_is_refused(line: str, words: str) -> None:
+    with pytest.raises(InputError, match=re.escape(words)):
+        read(line)
+
+
+def test_only_a_line_without_a_duration_lasts_until_the_heal() -> None:
+    open_ended = parse_fault({"kind": "kill", "at": "2s", "duration": "until-healed", "target": "broker 1"}, "")
+    assert read("kill broker 1") == open_ended != read("kill broker 1 for 24h")
+    assert fault_line(open_ended.to_data()) == "kill broker 1 at 2s"
 
 
 def test_a_users_name_is_no_word_of_the_grammar() -> None:
@@ -66,16 +106,30 @@ def test_a_users_name_is_no_word_of_the_grammar() -> None:
         ("delay from broker 3 to clients", "delay from broker 3 to clients by 300ms"),
         ("kill broker 2 from 3s to 8s", "kill broker 2 at 3s for 5s"),
         ("kill broker 2 every 4s for 20s", "kill broker 2 every 4s for 2s 5 times"),
-        ("drop replies from controllers to broker 1", "drop from controllers to broker 1"),
-        ("kill broker 2 from controllers", KINDS["kill"].example),
-        ("kill broker 2 for 5s..1s", KINDS["kill"].example),
-        ("kill 0 brokers", KINDS["kill"].example),
-        ("halves controllers", KINDS["halves"].example),
-        ("", KINDS["pause"].example),
+        ("pause group-coordinator for 3s", "pause group-coordinator billing for 3s"),
+        ("expire zookeeper session of broker 1 at 5s", "expire-session of broker 1 at 5s"),
     ],
 )
-def test_a_wrong_line_is_shown_a_correct_one(line: str, hint: str) -> None:
+def test_a_wrong_line_is_shown_its_correction(line: str, hint: str) -> None:
     with pytest.raises(InputError, match=re.escape(f'ry "{hint}"')):
+        read(line)
+
+
+@pytest.mark.parametrize(
+    ("line", "kind"),
+    [
+        ("drop replies from controllers to broker 1", "isolate"),
+        ("kill broker 2 from controllers", "kill"),
+        ("kill broker 2 for 5s..1s", "kill"),
+        ("kill broker 2 and then pause broker 3", "kill"),
+        ("kill all brokers except broker 1", "kill"),
+        ("shutdown broker 1 forever", "shutdown"),
+        ("reboot broker 1 at 5s", "power-loss"),
+        ("", "pause"),
+    ],
+)
+def test_a_line_that_says_something_else_is_called_an_example(line: str, kind: str) -> None:
+    with pytest.raises(InputError, match=re.escape(f'n example is "{KINDS[kind].example}"')):
         read(line)
 
 
@@ -92,7 +146,7 @@ def test_any_line_is_read_or_shown_a_correct_one(kind: str, words: list[str]) ->
     try:
         read(" ".join([kind, *words]))
     except InputError as error:
-        read(re.findall(r'[Tt]ry "(.*?)"', str(error))[-1])
+        read(re.findall(r'(?:[Tt]ry|example is) "(.*?)"', str(error))[-1])
 
 
 def test_each_kind_has_its_own_example_and_plane() -> None:

@@ -54,7 +54,7 @@ IMPOSSIBLE = [
     ("kraft", [kill(target="here")], "fault 0: target: here is .* use it with at_point"),
     ("kraft", [kill(kind="link", target="node 1", other="node 1")], "fault 0: other is the target itself"),
     ("kraft", [kill(target="leader orders")], "fault 0: target: partition must be a topic and a number"),
-    ("kraft", [kill(target="coordinator orders-0")], "fault 0: target: .* needs a partition of __consumer_offsets"),
+    ("kraft", [kill(target={"role": "coordinator", "partition": "orders-0"})], "or a partition of __consumer_offsets"),
     ("kraft", [{**_CONFIG, "setting": "nosuch=3"}], "fault 0: setting: nosuch: Kafka has no topic property"),
     ("kraft", [{**_CONFIG, "setting": "min.insync.replicas=abc"}], "setting: min.insync.replicas=abc: must be a whole"),
     ("kraft", [{"kind": "create-topic", "at": "3s", "duration": "1s", "topic": "a b/c"}], "be the name of a topic"),
@@ -82,6 +82,7 @@ POINTLESS = [
     ("kraft", [kill(target="struck a"), kill(name="a", at="5s")], "fault 0: .* fault 1 of that name is injected later"),
     ("kraft", [kill(kind="halves", target=None, name="a"), kill(target="struck a")], "a halves, has no target"),
     ("kraft", [{**_AT_POINT, "name": "a", "at_point": {"point": "broker.appended", "by": "a"}}], "by is 'a', but that"),
+    ("kraft", [kill(target="coordinator orders-0")], "target: the workload has no group 'orders-0'"),
     ("kraft", [kill(at="31s")], "at: the fault would begin at 31 s, but all faults end at 30 s"),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "broker.appended", "from": "31s"}}], "at_point: from: the fault"),
     (
@@ -204,7 +205,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     "text",
     [
         json.dumps([kill(target="node 99")]),
-        json.dumps([kill(at="31s")]),
+        json.dumps({"duration": "30s", "faults": [kill(at="31s")]}),
         "null",
         '[{"kind": "kill", "at": "1s", "at": "2s", "duration": "1s", "target": "broker"}]',
     ],

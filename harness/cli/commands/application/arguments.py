@@ -130,6 +130,7 @@ def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | Non
         raise InputError(f"--schedule {text}: there is no such scenario or file; {hint}")
     given = given_schedule(Path(text))
     given.refuse_own(("workload", "duration"), "the application is the workload")
+    remark(*given.notes)
     mode = mode_for(given.data, mode, given.source) if own_mode(given.data) else mode
     return [Schedule(f"file-{Path(text).stem[:40]}", _from_their_start(given))], mode
 

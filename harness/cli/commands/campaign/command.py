@@ -25,7 +25,7 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import FLAG, Text
-from fencepost.harness.run_options.given import SearchOptions, SimulationOptions, reads
+from fencepost.harness.run_options.given import BESIDE_SCHEDULE, SearchOptions, SimulationOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
@@ -133,6 +133,8 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     run_options = build_spec(options.first, options, is_campaign=True)
+    if run_options.spec.faults is not None and run_options.spec.procedure is None:
+        shared.refuse(["faults"], BESIDE_SCHEDULE)
     branches = shared.branches_asked(options.branches, options.guide)
     if branches and run_options.spec.faults is not None:
         option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"

@@ -27,6 +27,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
 from fencepost.harness.run_options.given import WorkloadOptions, reads
 from fencepost.harness.runtime.extras import install_hint
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.text.plurals import count
 
@@ -140,9 +141,10 @@ def request_of(options: WorkloadOptions) -> "RunRequest":
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     check_store(options.store)
-    if options.schedule is not None and options.faults != "all":
-        raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
+    if options.schedule is not None:
+        shared.refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
     schedule = given_schedule(options.schedule) if options.schedule else None
+    remark(*schedule.notes if schedule else ())
     request = requested(schedule, options.seed, options.duration)
     return request._replace(selection=options.faults, excuses=not options.no_excuses)
 

@@ -15,6 +15,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG
 from fencepost.harness.run_options.given import (
+    BESIDE_SCHEDULE,
     DEFAULT_SEED,
     SimulationOptions,
     VerdictOptions,
@@ -48,6 +49,8 @@ def run(options: SimulationOptions) -> int:
     from fencepost.harness.run_options.run_spec import build_spec
 
     seed = DEFAULT_SEED if options.seed is None else options.seed
+    if options.schedule or options.fault:
+        shared.refuse(["faults"], BESIDE_SCHEDULE)
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
     return run_and_print(run_options, options)
 

@@ -106,7 +106,7 @@ def test_a_step_takes_the_faults_and_targets_of_a_plugin() -> None:
     leader = live.state.partition("orders-0").leader
     (follower,) = live.inject("pause shortest_log for 5ms").nodes
     both = live.inject("lag_then_crash")
-    live.wait("1s")
+    live.wait("1200ms")
     assert both.nodes == [follower, leader]
     live.finish().assert_valid()
 

@@ -78,7 +78,7 @@ def test_the_stored_form_is_unchanged() -> None:
         ({"at": 3}, "at must be a duration such as"),
         ({"at": "3s", "at_us": 3}, "at and at_us say the same"),
         ({"at_point": {"from": "soon"}}, "fault 0: at_point: from: 'soon' is not a duration"),
-        ({"target": "broker two"}, "only a number can follow broker"),
+        ({"target": "broker two"}, "'two' has no meaning after 'broker'"),
     ],
 )
 def test_an_unreadable_schedule_is_refused_in_one_line(fault: dict[str, Any], message: str) -> None:

@@ -1,16 +1,21 @@
 """The themes of default seeds: each lets stale requests reach its fencing checks before the random faults begin."""
 
+import sys
 from dataclasses import replace
 
 import pytest
 
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.results.runs.run_report import report_of
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, theme_in
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.nemesis.generators.themes import PERIOD, Theme, theme_of
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.zk_controller.isr_events import IsrEvents
+from fencepost.nemesis.generators.themes import PERIOD, THEME_KINDS, Theme, theme_of
 
 _COMMITS = "offsets.is_fenced_instance offsets.is_illegal_generation"
 _ON_ZOOKEEPER = {
@@ -55,6 +60,55 @@ def test_a_theme_alone_reaches_its_fencing_checks(mode, theme):
     assert [check for check in CHECKS[mode][theme].split() if not any(name.endswith(check) for name in refused)] == []
 
 
+def remove_fences(monkeypatch, names):
+    """Let the fencing checks whose names end like these refuse nothing."""
+    modules = [module for name, module in list(sys.modules.items()) if name.startswith("fencepost.model.")]
+    found = [
+        (owner, method)
+        for module in modules
+        for owner in vars(module).values()
+        if isinstance(owner, type) and owner.__module__ == module.__name__
+        for method, member in vars(owner).items()
+        if getattr(member, "is_fencing_check", False) and f"{module.__name__}.{method}".endswith(tuple(names))
+    ]
+    assert len(found) >= len(names)
+    for owner, method in found:
+        monkeypatch.setattr(owner, method, lambda *_: None)
+
+
+def write_whatever_the_version(monkeypatch):
+    """ZooKeeper checks the partition epoch again, as the version of the znode."""
+    handle = IsrEvents.on_alter_partition
+
+    def with_current_version(self, request, reply):
+        current = self._context.leadership.get(self._find(request))
+        handle(self, replace(request, partition_epoch=current.partition_epoch) if current else request, reply)
+
+    monkeypatch.setattr(IsrEvents, "on_alter_partition", with_current_version)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("mode", "theme", "check"),
+    [
+        pytest.param(mode, theme, check, marks=[pytest.mark.soak] * (mode == "migration"))
+        for mode, themes in CHECKS.items()
+        for theme, checks in themes.items()
+        for check in checks.split()
+    ],
+)
+def test_a_theme_alone_finds_that_a_fence_is_missing(mode, theme, check, monkeypatch):
+    # Kafka has a second fence behind two of them: the partition epoch, and the verification of transactions.
+    backups = ["is_stale_partition_epoch"] * check.endswith("is_stale_leader_epoch")
+    unverified = {"transaction.partition.verification.enable": "false"} if check.endswith(".is_fenced") else {}
+    spec = Execution(themed(theme, mode, properties=unverified)).spec
+    own = [fault for fault in spec.schedule if is_of_theme(fault) or fault.kind == "delay-migration"]
+    remove_fences(monkeypatch, [check, *backups])
+    if backups and mode != "kraft":
+        write_whatever_the_version(monkeypatch)
+    assert report_of(SpecRun(spec.with_schedule(own), is_search=True).result()).violations
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_a_commit_arrives_after_its_member_was_removed(mode):
@@ -96,8 +150,30 @@ def test_the_classic_partitions_come_before_the_random_faults(mode):
 @pytest.mark.parametrize(
     "fields", [{"draw_from": "kill"}, {"draw_from": "general"}, {"duration_us": 3_000_000}, {"draws_cluster": False}]
 )
-def test_chosen_faults_a_short_run_and_a_described_cluster_have_no_theme(fields):
+def test_other_faults_a_short_run_and_a_plain_spec_have_no_theme(fields):
     assert not any(map(is_of_theme, Execution(replace(themed(Theme.BROKER), **fields)).spec.schedule))
+
+
+@pytest.mark.parametrize("mode", CHECKS)
+@pytest.mark.parametrize("options", [{"brokers": 3}, {"faults": "epoch-fencing"}])
+def test_a_seed_keeps_its_theme_if_the_options_allow_it(mode, options):
+    for theme in CHECKS[mode]:
+        spec = build_spec(theme.value, SimulationOptions(mode=mode, **options), is_campaign=True).spec
+        kinds = {fault.kind for fault in Execution(spec).spec.schedule if is_of_theme(fault)}
+        assert set() < kinds <= set(THEME_KINDS[theme])
+
+
+@pytest.mark.parametrize(
+    ("fields", "themes"),
+    [
+        ({"draw_from": "partition"}, {Theme.PARTITIONS}),
+        ({"draw_from": "single-controller"}, {Theme.PARTITIONS, Theme.CONTROLLER}),
+        ({"shape": Shape(controllers=1)}, set(Theme) - {Theme.CONTROLLER}),
+        ({"shape": Shape(brokers=2)}, set()),
+    ],
+)
+def test_the_faults_and_the_cluster_limit_the_themes(fields, themes):
+    assert {theme_in(RunSpec(seed, keeps_theme=True, **fields)) for seed in range(PERIOD)} == {None, *themes}
 
 
 def test_a_theme_does_without_excluded_kinds():

@@ -1,0 +1,97 @@
+"""When a written fault without a time begins on the simulated cluster, and how long the run must be for each."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.harness.simulation.spec.schedule_checks import topology_of
+from fencepost.harness.simulation.spec.spec import MAX_DURATION_US, RunSpec, config_of
+from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import UNTIL_HEALED_US
+from fencepost.histories.text.durations import duration, read_duration
+from fencepost.model.configuration.effective import AS_CONFIGURED, KAFKA_TIMEOUTS
+from fencepost.nemesis.core.events import FAULT_ENDED
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.spellings import UNTIL_HEALED, short_time
+from fencepost.nemesis.core.targets import members, wanted_count
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.line_fields import SLOW_START
+from fencepost.nemesis.schedule.validation import most_with_role
+
+_QUICK_START = "2s"
+
+
+def ready_at(profile: str | None) -> str:
+    """Return when a fault without a time begins. By then the cluster has a controller, and its topics have leaders."""
+    return SLOW_START if profile in ("kafka-defaults", KAFKA_TIMEOUTS, AS_CONFIGURED) else _QUICK_START
+
+
+def ready_with_files(duration_us: int | None) -> str:
+    """Return the same for a cluster from the user's files. In a short run, it gets a quarter of the given duration."""
+    if duration_us is None:
+        return SLOW_START
+    return short_time(min(read_duration(SLOW_START), max(read_duration(_QUICK_START), duration_us // 4)))
+
+
+def long_enough(spec: RunSpec, written: Mapping[int, str | None], is_fixed: bool, where: str) -> RunSpec:
+    """Return the spec with a fault period in which each written fault ends by itself.
+
+    written: the positions of those faults in the spec's schedule, each with its line if it was one.
+    is_fixed: the user has given the duration. A line that does not fit into it raises InputError. An object ends at
+    the heal, and the result has a note.
+    """
+    ready_us, needed_us = read_duration(ready_at(spec.profile)), 0
+    for position, line in written.items():
+        fault = spec.schedule[position]
+        begin_us = _begin_us(fault, spec.schedule)
+        if fault.every_us:
+            begin_us += ((fault.repeats or 2) - 1) * fault.longest_us("every_us")
+        end_us = begin_us + length_us(fault, spec, where)
+        fits = begin_us < spec.duration_us and end_us <= spec.duration_us
+        if line is None and (fits or is_fixed):
+            continue
+        needs = duration(end_us) if end_us > spec.duration_us else f"more than {duration(end_us)}"
+        if is_fixed and not fits:
+            raise InputError(
+                f"{where}: {line!r:.80} needs {needs}, but all faults end at {duration(spec.duration_us)}; "
+                "give a longer duration, or none"
+            )
+        if not is_fixed and end_us + ready_us > MAX_DURATION_US:
+            name, endless = (f"{line!r:.80}", "no `for`") if line else (f"fault {position}", f'"{UNTIL_HEALED}"')
+            raise InputError(
+                f"{where}: {name} needs {needs}, but a run can last at most 24h; "
+                f"a fault with {endless} lasts until all faults end"
+            )
+        # One that lasts until the heal needs time to have an effect, and to repeat it.
+        open_us = max(3 * ready_us, 2 * fault.longest_us("period_us"))
+        needed_us = max(needed_us, end_us + (ready_us if end_us > begin_us else open_us))
+    return spec if is_fixed or needed_us <= spec.duration_us else replace(spec, duration_us=needed_us)
+
+
+def _begin_us(fault: Fault, others: Sequence[Fault]) -> int:
+    """Return the latest time at which a fault begins, if each point that it waits for is reached at once."""
+    if (trigger := fault.at_point) is None:
+        return fault.longest_us("at_us")
+    from_us = trigger.from_us
+    for earlier in (other for other in others if other.name and other.name == trigger.after):
+        lasts_us = earlier.longest_us("duration_us") if trigger.point == FAULT_ENDED and _ends(earlier) else 0
+        # Faults that wait for each other never begin, so a circle may end anywhere.
+        from_us = max(from_us, _begin_us(earlier, [other for other in others if other is not earlier]) + lasts_us)
+    return from_us + trigger.delay_us
+
+
+def _ends(fault: Fault) -> bool:
+    """Whether a fault is meant to last for its duration. With `until`, that is only a limit."""
+    return KINDS[fault.kind].lasts and fault.until is None and fault.duration_us != UNTIL_HEALED_US
+
+
+def length_us(fault: Fault, spec: RunSpec, where: str) -> int:
+    """Return the longest time that one occurrence takes; 0 if it is instant or has no fixed end."""
+    if _ends(fault):
+        return fault.longest_us("duration_us")
+    if not fault.whole:
+        return 0
+    nodes = topology_of(spec, config_of(spec), where).nodes_with(spec.schedule)
+    restarted = members(fault.other or {"role": str(fault.others).removesuffix("s"), "count": "all"})
+    turns = sum(wanted_count(member, most_with_role(member["role"], nodes)) for member in restarted)
+    # The last node starts again in the middle of its turn.
+    return (2 * turns - 1) * fault.longest_us("period_us") // 2
