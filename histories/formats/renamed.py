@@ -131,25 +131,28 @@ def only_functions(
     name: that of the history. Raises InputError at its end if it lacks a wanted function.
     """
     seen: set[str] = set()
-    #: By process, whether its open operation is kept.
-    is_kept: dict[Any, bool] = {}
+    #: By process, its latest line that is no note.
+    latest: dict[Any, HistoryOp] = {}
     dropped = 0
     for op in ops:
-        if op.process == NEMESIS:
+        process, f = op[3], op[4]  # indexing is faster than attribute access
+        if process == NEMESIS:
             yield op
             continue
-        seen.add(op.f)
-        is_wanted = op.f in wanted
-        if op.type == INVOKE:
-            is_kept[op.process] = is_wanted
-            dropped += not is_wanted
-        elif is_wanted or op.type != INFO or not is_kept.get(op.process):  # else it is a note during an operation
-            was_kept = is_kept.pop(op.process, None)
-            # A completion that misnames a kept operation is left to the pairing, which refuses it.
-            is_wanted |= bool(was_kept) and op.process is not None
-            dropped += was_kept is None and not is_wanted and op.process is not None
-        if is_wanted:
+        seen.add(f)
+        if f in wanted:
+            latest[process] = op
             yield op
+            continue
+        before = None if process is None else latest.get(process)
+        invocation = before if before is not None and before.type == INVOKE else None
+        if op.type == INVOKE or invocation is None:
+            dropped += op.type == INVOKE or process is not None
+        elif invocation.f in wanted:
+            if op.type == INFO:  # a note during an operation
+                continue
+            yield op  # it misnames the operation that it completes, which the pairing refuses
+        latest[process] = op
     if seen and (missing := [f for f in wanted if f not in seen]):
         raise InputError(f"--only {missing[0]}: {name} has no such function; it has {', '.join(sorted(seen))}")
     reading.left_out["operations dropped by --only"] += dropped

@@ -87,8 +87,7 @@ def analyse(
     try:
         # Index who sent and who polled each value, and at which offset. All detectors read this.
         calls = list(metered(calls, meter))
-        last_calls = {call.process: call.index for call in calls}
-        view = LogView(log_operations(calls, evidence, meter.spend), last_calls, contract, meter.spend)
+        view = LogView(log_operations(calls, evidence, meter.spend), calls, contract, meter.spend)
         for detect in DETECTORS.values():
             for anomaly in metered(detect(view), meter):
                 found.append(anomaly.in_one_line())
@@ -112,7 +111,8 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
         if operation.type == OK and operation.has_poll and not any(operation.polls.values()):
             evidence.leave_out("empty polls")
         for key, records in operation.sends.items():
-            unpolled = [record for record in records if record.value not in view.polled.get(key, {})]
+            polled = view.polled.get(key, {})
+            unpolled = [record for record in records if record.value not in polled]
             if view.took_effect(operation):
                 if unpolled and view.contract.unseen is None:
                     unpolled = [record for record in unpolled if not view.is_due(operation, key, record)]

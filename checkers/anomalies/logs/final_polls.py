@@ -9,11 +9,12 @@ A group gives each log to one of its subscribers, and the history need not show 
 caught up, unless the last poll of one names the log.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
 from fencepost.checkers.anomalies.logs.operations import SUBSCRIBE, LogOperation
 from fencepost.histories.event import OK
+from fencepost.histories.pairing import Call
 
 
 class _Process:
@@ -23,7 +24,9 @@ class _Process:
         self.last = operations[-1] if is_last else None
         self.logs: set[str] = set()
         self.is_subscribed = False
-        for operation in operations:
+        places = reversed(range(len(operations)))
+        start = next((at for at in places if operations[at].assigned is not None and operations[at].type == OK), 0)
+        for operation in operations[start:]:
             if operation.assigned is None:
                 self.logs.update(operation.polls)
             else:
@@ -39,7 +42,7 @@ class _Process:
 class FinalPolls:
     """The polls with which the processes of a history end.
 
-    last_calls: by process, the index of its last operation. That may be one which the analysis skips, as a crash is.
+    calls: all of the history, with those that the analysis skips, such as a crash.
     keys: those of all logs.
     is_stated: the user has stated that the history ends with polls that caught up with every log.
     """
@@ -47,12 +50,12 @@ class FinalPolls:
     def __init__(
         self,
         operations: Sequence[LogOperation],
-        last_calls: Mapping[object, int],
+        calls: Sequence[Call],
         keys: Collection[str],
         is_stated: bool,
     ) -> None:
         self._operations = operations
-        self._last_calls = last_calls
+        self._calls = calls
         self._keys = keys
         self._is_stated = is_stated
         self._began: dict[str, int | None] = {}
@@ -76,9 +79,10 @@ class FinalPolls:
             by_process.setdefault(operation.process, []).append(operation)
         # A system with a single log needs no assignments.
         is_implied = len(self._keys) == 1 and all(operation.assigned is None for operation in self._operations)
+        last_calls = {call.process: call.index for call in self._calls}
         consumers: dict[str, list[_Process]] = {}
         for name, operations in by_process.items():
-            process = _Process(operations, is_last=self._last_calls[name] == operations[-1].number)
+            process = _Process(operations, is_last=last_calls[name] == operations[-1].number)
             for key in self._keys if is_implied else sorted(process.logs):
                 consumers.setdefault(key, []).append(process)
         return consumers

@@ -10,7 +10,7 @@ Offsets may have gaps, because transaction markers take offsets that no client s
 record's *position*: its rank among the offsets that are known to hold a record.
 """
 
-from collections.abc import Container, Mapping
+from collections.abc import Container, Sequence
 from operator import itemgetter
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ from fencepost.checkers.anomalies.logs.final_polls import FinalPolls
 from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.histories.pairing import Call
 
 _CERTAINTY = {FAIL: 0, INFO: 1, OK: 2}
 
@@ -85,12 +86,9 @@ class LogView:
     polled: by key and value, the first `ok` operation that polled it.
     logs: by key, the known part of the log.
     unsent: (key, record, operation) for each polled value that no operation sent.
-    last_calls: see `FinalPolls`.
     """
 
-    def __init__(
-        self, operations: list[LogOperation], last_calls: Mapping[object, int], contract: Contract, spend: Spend
-    ) -> None:
+    def __init__(self, operations: list[LogOperation], calls: Sequence[Call], contract: Contract, spend: Spend) -> None:
         self.operations = operations
         self.contract = contract
         self.writers: dict[str, dict[object, LogOperation]] = {}
@@ -110,7 +108,7 @@ class LogView:
             if record.value not in self.writers.get(key, {})
         ]
         self._final_polls = FinalPolls(
-            operations, last_calls, sorted({*self.writers, *self.polled}), contract.has_final_polls
+            operations, calls, sorted({*self.writers, *self.polled}), contract.has_final_polls
         )
         self._furthest: dict[str, tuple[int, object]] = {}
 
