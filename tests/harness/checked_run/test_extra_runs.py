@@ -32,6 +32,7 @@ from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.as_released import as_released
+from fencepost.model.bugs.catalogue import all_entries
 
 STUCK, ENDS = "REASSIGNMENT-STUCK", "ReassignmentEnds"
 RAISES_AS_RELEASED = f"""{LAST}
@@ -180,3 +181,18 @@ def as_kafka(events, check):
     order = [one.rule for one in violations]
     assert order.index("as_kafka") < order.index(ENDS)
     assert violations[order.index(ENDS)].in_baseline.key == "orders-0"
+
+
+@pytest.mark.slow
+def test_a_recognised_flaw_covers_its_rule_on_no_other_object() -> None:
+    late = "KAFKA-17754"
+    spec = bug_reproduction(late).run_without_bug
+    properties = dict(all_entries()[late].kafka_config) | spec.properties
+    name_flaws(result := run(replace(spec, properties=properties, flaws=())))
+    assert acceptance_of(result, [late]).kind is GapKind.ACCEPTED_FLAW
+    checker = next(one for one in result.results if one.violations)
+    checker.violations.append(other := replace(checker.violations[0], key="other-0", flaw=""))
+    result.flaws_by_subject, result.flaws_by_rule = {}, {}
+    name_flaws(result)
+    assert result.flaws_by_subject[other.rule, other.key] == ()
+    assert acceptance_of(result, [late]) is None
