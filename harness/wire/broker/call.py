@@ -284,7 +284,11 @@ class Call:
             else:
                 gathering.missing += 1
                 reply = _InnerReply(gathering, key, self.operations.begin_change(self.frame, request))
-                self.broker.handler_of(type(request))(request, reply)
+                handler = self.broker.handler_of(type(request))
+                if isinstance(request, data.ProduceRequest):  # its witness records the acknowledgement
+                    self.node.network.links.witnesses[type(request)].request(self.node.node_id, handler, request, reply)
+                else:
+                    handler(request, reply)
         gathering.is_waiting = gathering.missing > 0
         if not gathering.is_waiting:
             then(self, gathering.responses, *args)
