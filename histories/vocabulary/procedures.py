@@ -42,7 +42,8 @@ class ProcedureEnded(Declared, f="procedure-ended", section=Section.MARKS):
     """The end of a procedure's run, after the final reads.
 
     `done` is the number of finished steps. If the next step was blocked for the whole recovery time after the last
-    fault, `obstacle` says what it waited for. `known_topics` has the topics in each node's own metadata. `started` and
+    fault, `obstacle` says what it waited for. `awaited` says the same if the run has ended before that.
+    `known_topics` has the topics in each node's own metadata. `started` and
     `stopped` list the nodes that the steps have left running and stopped.
     """
 
@@ -51,6 +52,7 @@ class ProcedureEnded(Declared, f="procedure-ended", section=Section.MARKS):
     known_topics: Mapping[str, Sequence[str]]
     started: Sequence[int]
     stopped: Sequence[int]
+    awaited: str | None = None
 
 
 class NodeConfigured(Observation, f="node-configured", section=Section.PROCESSES):

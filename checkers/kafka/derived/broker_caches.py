@@ -22,9 +22,11 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.derived.metadata import METADATA
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.registers.reads import differences
 from fencepost.checkers.kafka.registers.rules import COMMITTED
-from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -149,6 +151,9 @@ class BrokerCaches(RowChecker):
         #: The (partition, leader, leader epoch, ISR) that were committed, and the first update that has sent each.
         self._committed: set[tuple[str, int, int, frozenset[int]]] = set()
         self._sent: dict[tuple[str, int, int, frozenset[int]], ev.UpdateAccepted] = {}
+        #: The last report of each cache, and when each broker's registration has last changed.
+        self._reports: dict[int, ev.DerivedState] = {}
+        self._changed_us: dict[int, int] = {}
 
     @handles()
     def _on_receipt(self, event: _Receipt) -> None:
@@ -164,17 +169,38 @@ class BrokerCaches(RowChecker):
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if (changes := self.state.metadata.changes) is None:
             return
+        self._changed_us.update((change.broker, event.time_us) for change in changes.brokers)
         for change in changes.partitions:
             if (state := change.after) is not None:
                 self._committed.add((change.partition, state.leader, state.leader_epoch, frozenset(state.isr)))
 
     @handles()
     def _on_report(self, event: ev.DerivedState) -> None:
+        if event.what == "metadata cache":
+            self._reports[event.node] = event
         if event.what == BROKER_CACHE:
             expected = _nearest(event.rows, self._caches[event.node].rows)
             self.compare(METADATA, event, event.rows, expected, "the updates that it has accepted")
         elif event.what == "metadata cache" and not self._has_receipts:
             self.skip(METADATA, NOT_OBSERVED)
+
+    @handles()
+    def _check_live_brokers(self, event: ev.QuietEnd) -> None:
+        """At the end of a run in the middle of a migration, a cache has the brokers that the quorum has unfenced."""
+        if not self.state.timeline.is_quorum_in_control:
+            return
+        unsettled = {broker for broker, time_us in self._changed_us.items() if time_us >= event.time_us - GRACE_US}
+        known = [broker for broker in self.state.metadata.brokers if broker not in unsettled]
+        expected = {f"broker/{broker}": -1 for broker in known if not self.state.metadata.brokers[broker].fenced}
+        for report in (one for one in self._reports.values() if one.time_us == event.time_us):
+            if report.node in self.state.faults.failed:
+                self.skip(METADATA, NODE_MISSING)
+            elif (reason := lost_majority(self.state).reason) is not None:
+                self.skip(METADATA, reason)
+            else:
+                names = set(_names(report.rows, "broker/", "")) - {f"broker/{broker}" for broker in unsettled}
+                rows = {name: report.rows[name] for name in sorted(names)}
+                self.compare(METADATA, report, rows, expected, "the registrations with the quorum")
 
     @handles(INVOKE, OK)
     def _on_read(self, event: ev.DescribeTopics | ev.DescribeAcls) -> None:

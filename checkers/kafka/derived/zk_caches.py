@@ -174,6 +174,9 @@ class ZkCaches(RowChecker):
         """
         being_deleted = self._rows_being_deleted()
         prefixes = known.prefixes
+        if self.header.is_migration and self.state.timeline.is_quorum_in_control:
+            # A broker in KRaft mode has no znode. `BrokerCaches` compares these rows with the quorum's registrations.
+            prefixes = tuple(prefix for prefix in prefixes if prefix != "broker/")
         if report.what == _CACHE:
             hosted = self._hosted_topics(report.node, known.unsettled | being_deleted)
             prefixes += tuple(f"config/topic/{topic}/" for topic in hosted)

@@ -134,7 +134,11 @@ class ProcedureOutcome(ProcedureChecker):
             self.gap(f"the cluster does not work before step 1: {'; '.join(reasons[:3])}")
         elif end.done < len(self.header.steps) and not end.obstacle:
             unfinished = f"step {end.done + 1} of {len(self.header.steps)}"
-            self.gap(f"the run ended before {unfinished} was done; give a longer {flags.DURATION}", GapKind.UNFINISHED)
+            advice = f"give a longer {flags.DURATION}"
+            if end.awaited:
+                reasons = list(dict.fromkeys([end.awaited, *(problem for _, problem in self._of_nodes())]))
+                advice = f"{'; '.join(reasons[:3])}; if that only needs time, {advice}"
+            self.gap(f"the run ended before {unfinished} was done; {advice}", GapKind.UNFINISHED)
         else:
             self._check_split(end)
             self._check_end(end, self._heal)

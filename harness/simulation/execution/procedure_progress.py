@@ -62,6 +62,8 @@ class ProcedureProgress:
         self._poll_us = max(1_000, self._cluster.config.broker_session_timeout_us // _POLLS_PER_SESSION)
         self._stage = _Stage.WARM_UP
         self._pause_ends_us = self._last_fault_us = self.done = self._polls = 0
+        #: What the current step waits for, and what has made the operator give up.
+        self._awaited: str | None = None
         self._obstacle: str | None = None
         self._recorded: dict[str, Any] = {}
         self._cluster.schedule(self._poll_us, self._poll)
@@ -115,6 +117,7 @@ class ProcedureProgress:
             starts_us = (node.catches_up_us for node in self._hosts.nodes.values())
             if now_us > max(self._last_fault_us, self._earliest_heal_us, *starts_us):
                 self._heal()
+        self._awaited = obstacle
         waited_us = now_us - max(operator.progress_us, self._last_fault_us)
         if obstacle and waited_us > self._times.final_us - self._times.heal_us:
             self._obstacle, self._stage = obstacle, _Stage.REST
@@ -144,6 +147,7 @@ class ProcedureProgress:
         ending = {
             "done": self.done,
             "obstacle": self._obstacle,
+            **({"awaited": self._awaited} if self._awaited else {}),
             "known_topics": {str(node_id): topics for node_id, topics in health.known_topics.items()},
             "started": [node_id for node_id, node in nodes if node.is_enabled],
             "stopped": [node_id for node_id, node in nodes if not node.is_enabled and node.incarnation],

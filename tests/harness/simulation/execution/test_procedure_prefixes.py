@@ -1,0 +1,68 @@
+"""An operator may pause after any step of a built-in procedure. A step that does not end names its obstacle."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.results.runs.result import RunResult, check_events
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.simulation.schedules.schedule_file import procedures
+
+BUILT_IN = {name: json.loads(path.read_text()) for name, path in procedures().items()}
+
+
+def result_of(data: dict, tmp_path: Path, **options: object) -> RunResult:
+    (tmp_path / "steps.json").write_text(json.dumps(data))
+    given = SimulationOptions(schedule=tmp_path / "steps.json", repaired=True, **options)
+    return run(build_spec(1, given, prints_notes=False).spec)
+
+
+def broken(results: list) -> list[str]:
+    return [violation.message for one in results for violation in one.violations]
+
+
+@pytest.mark.parametrize(
+    ("name", "steps"),
+    [
+        pytest.param(name, steps, marks=pytest.mark.slow if name == "migrate" else pytest.mark.soak)
+        for name, data in BUILT_IN.items()
+        for steps in range(1, len(data["steps"]))
+    ],
+)
+def test_no_prefix_breaks_a_rule(name: str, steps: int, tmp_path: Path) -> None:
+    result = result_of(BUILT_IN[name] | {"steps": BUILT_IN[name]["steps"][:steps]}, tmp_path)
+    assert (broken(result.results), result.verdict) == ([], "valid")
+
+
+def with_one_broker_in_kraft() -> dict:
+    steps = BUILT_IN["migrate"]["steps"]
+    moving = next(place for place, step in enumerate(steps) if "process.roles" in step.get("settings", ()))
+    return BUILT_IN["migrate"] | {"steps": [*steps[:moving], steps[moving] | {"node": 1}]}
+
+
+@pytest.mark.slow
+def test_a_half_migrated_cache_is_compared_with_the_quorum(tmp_path: Path) -> None:
+    result = result_of(with_one_broker_in_kraft(), tmp_path)
+    assert result.verdict == "valid"
+    events = list(result.events)
+    report = next(event for event in reversed(events) if event.f == "derived-state" and event.what == "metadata cache")
+    rows = {name: value for name, value in report.rows.items() if name != "broker/1"}
+    events[report.index] = report._replace(value={**report.value, "rows": rows})
+    (message,) = broken(check_events(result.header, events, NO_PROGRESS))
+    assert "differs from the registrations with the quorum" in message
+
+
+@pytest.mark.slow
+def test_a_step_that_the_run_ends_in_names_its_obstacle(tmp_path: Path) -> None:
+    steps = [
+        {"do": "start", "node": "controllers", "until": "quorum-has-leader"},
+        {"do": "wait", "until": "dual-writes"},
+    ]
+    result = result_of({"mode": "migration", "steps": steps}, tmp_path, duration=4_000_000)
+    assert result.verdict == "unknown"
+    assert "the run ended before step 2 of 2 was done; " in (reason := result.evidence.reasons[0])
+    assert "the quorum does not take over from ZooKeeper" in reason
