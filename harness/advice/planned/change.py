@@ -99,7 +99,7 @@ def planned_change(
     spec: today's cluster; in a migration, as it was on ZooKeeper.
     typed, vouched: the names of --broker-property and --assume.
     """
-    old, new = _both_with_all_nodes(spec, today, planned)
+    old, new = (_as_vouched(nodes, vouched) for nodes in _both_with_all_nodes(spec, today, planned))
     versions = [version_of(files.release or RELEASE_OF_MODE[spec.mode]) or (0, 0) for files in (today, planned)]
     of_files = _files_check(spec, today, (old, new), (versions[0], versions[1]))
     spec, fixed = _with_mode(spec, old, new), {*typed, _OFFSETS_PARTITIONS}
@@ -138,6 +138,15 @@ def planned_change(
         of_files._replace(obstacles=[*of_files.obstacles, *left_behind]),
     ]
     return replace(change, checks=found, notes=[*notes, *(note for check in found for note in check.notes)])
+
+
+def _as_vouched(nodes: Nodes, vouched: Collection[FactName]) -> Nodes:
+    """Let the nodes keep their disks if the user has said with --assume that they do."""
+
+    def is_vouched(role: Role) -> bool:
+        return (FactName.ZOOKEEPER_STORAGE if role is Role.ZOOKEEPER else FactName.STORAGE) in vouched
+
+    return {name: replace(node, is_ephemeral=False) if is_vouched(node.role) else node for name, node in nodes.items()}
 
 
 def _checked_spec(change: PlannedChange, new: Nodes) -> RunSpec:

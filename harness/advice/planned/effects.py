@@ -8,7 +8,7 @@ from fencepost.checkers.kafka.procedures.durability import SettingChange, settin
 from fencepost.harness.advice.planned.claims import FileCheck
 from fencepost.harness.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.results.analysis.outages.measurement import Outage, outages
-from fencepost.harness.results.analysis.outages.totals import OutageStats, outage_words, scale_notes
+from fencepost.harness.results.analysis.outages.totals import OutageStats, outage_words, scale_notes, start_notes
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.text.name_lists import some
@@ -64,7 +64,7 @@ def effects_of(result: RunResult, first_step: int) -> Effects:
     settings = setting_changes(header, events)
     notes = checker_notes(result.verdict, ((each.checker, each.notes) for each in result.results))
     others = [str(note) for note in notes if note not in {change.message for change in settings}]
-    others += scale_notes(header.times_divided_by) if downtime else []
+    others += [*start_notes(header, events), *scale_notes(header.times_divided_by)] if downtime else []
     return Effects(downtime, settings, others, stops, controllers)
 
 

@@ -13,6 +13,7 @@ from fencepost.harness.cluster_files.described.description import (
     roles_of,
     values_of,
 )
+from fencepost.harness.cluster_files.described.facts import FactName
 from fencepost.harness.cluster_files.described.identities import chroot_of, identity_of, short_host
 from fencepost.harness.cluster_files.described.own_settings import modelled_settings
 from fencepost.harness.cluster_files.docker.ensemble import server_lines
@@ -51,6 +52,8 @@ class DeployedNode:
     #: The settings that are not simulated. They may hold secrets.
     others: Mapping[str, str] = field(default_factory=dict, repr=False)
     release: str | None = None
+    #: Its disk goes with its container or pod, which a change of its files replaces.
+    is_ephemeral: bool = False
 
 
 Nodes = dict[str, DeployedNode]
@@ -99,7 +102,28 @@ def deployed_nodes(description: Description) -> Nodes:
             },
             release=description.release_of(source),
         )
-    return zookeepers | nodes | _voters_without_file(nodes, description)
+    return _with_storage(zookeepers | nodes, description) | _voters_without_file(nodes, description)
+
+
+def _with_storage(nodes: Nodes, description: Description) -> Nodes:
+    """Mark the nodes whose disks are known to be ephemeral. On a host, even tmpfs survives a restart of the process."""
+    if description.platform is Platform.HOSTS:
+        return nodes
+    facts, marked = description.ephemeral, dict(nodes)
+    for role in Role:
+        kind = FactName.ZOOKEEPER_STORAGE if role is Role.ZOOKEEPER else FactName.STORAGE
+        losing = {site for fact in facts if fact.name is kind for site in fact.nodes}
+        flags = ("broker" in role, role is not Role.BROKER)
+        sites = [site for site in description.sites if (site.is_broker, site.is_voter) == flags]
+        places = [site.name for site in sites for _ in range(site.count)]
+        names = [name for name, node in nodes.items() if node.role is role]
+        # A service has its site's name. Pods are in the order of their sites.
+        by_order = dict(zip(names, places, strict=True)) if len(names) == len(places) else {}
+        for name in names:
+            service = nodes[name].host.removeprefix("service ")
+            if (service if service in places else by_order.get(name)) in losing:
+                marked[name] = replace(nodes[name], is_ephemeral=True)
+    return marked
 
 
 def host_of(source: str) -> str:

@@ -4,6 +4,8 @@
 - Kubernetes does the same from the highest ordinal down, and first removes the pods that are no longer wanted.
 - Strimzi goes from the lowest id up, takes the active controller last, and waits for the ISRs (KafkaRoller).
 - Compose recreates all changed containers at once.
+
+A pod or a container on ephemeral storage comes back with an empty disk.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -170,7 +172,7 @@ class Roll:
         places = [
             index
             for index, ((step, *_), _) in enumerate(moves)
-            if step.action is Action.RESTART and self._role_of(step.nodes[0]) in roles
+            if step.action in (Action.RESTART, Action.FORMAT) and self._role_of(step.nodes[0]) in roles
         ]
         ordered = iter(sorted(places, key=lambda index: moves[index].steps[0].nodes == (active,)))
         return [moves[next(ordered) if index in places else index] for index in range(len(moves))]
@@ -201,7 +203,7 @@ class Roll:
         restart = Step(
             Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
         )
-        if not folder_change(self._today[name], self._planned[name]).empties_disk:
+        if not before[name].is_ephemeral and not folder_change(self._today[name], self._planned[name]).empties_disk:
             return [restart]
         return [replace(restart, action=Action.FORMAT), Step(Action.START, restart.nodes)]
 
@@ -211,7 +213,8 @@ def _lines(node: DeployedNode) -> dict[str, str]:
 
 
 def _with_waits(steps: Sequence[Step]) -> list[Step]:
-    return [replace(step, until=Condition.IN_SYNC) if step.action is Action.RESTART else step for step in steps]
+    starts = (Action.RESTART, Action.START)
+    return [replace(step, until=Condition.IN_SYNC) if step.action in starts else step for step in steps]
 
 
 class FolderChange(NamedTuple):

@@ -89,7 +89,10 @@ def is_bitnamis(top: Any, text: str, path: Path) -> bool:
     repository = text_at(values, "image", "repository")
     if repository is not None and image_of(repository).maker == BITNAMI:
         return True
-    if text_at(values, "image") or (repository is not None and "kafka" not in repository) or "services" in top:
+    # Beside the chart itself, an image of any name is a mirror of its own.
+    is_beside_chart = dependency is not None and dependency.is_bitnamis and dependency.key is None
+    is_other_image = repository is not None and "kafka" not in repository and not is_beside_chart
+    if text_at(values, "image") or is_other_image or "services" in top:
         return False
     if any(key in values for key in _FOREIGN_KEYS) or image_of(repository or "").maker is not None:
         return False

@@ -116,6 +116,7 @@ class Description:
     irrelevant: the origins of the resources that a reader knows to change nothing more.
     read_files: the files that were read because another one refers to them, resolved.
     contents: the name of each file of settings that was read, with its text or with each of its YAML documents.
+    chart_files: the names of the files that were read as values of Bitnami's chart.
     node_releases: the name of each node that has an image of its own -> its release, if the tag shows one.
     skipped_files: the files that lie in a given folder or that a node mounts, and were not read, by relative path.
     other_services: each Compose service that is no server and does not act on one -> the paths that it mounts.
@@ -147,6 +148,7 @@ class Description:
     irrelevant: set[str] = field(default_factory=set)
     read_files: set[Path] = field(default_factory=set)
     contents: list[tuple[str, Any]] = field(default_factory=list, repr=False, compare=False)
+    chart_files: set[str] = field(default_factory=set, repr=False, compare=False)
     node_releases: dict[str, str | None] = field(default_factory=dict, compare=False)
     skipped_files: dict[str, Path] = field(default_factory=dict, repr=False, compare=False)
     other_services: dict[str, list[Path]] = field(default_factory=dict, repr=False, compare=False)

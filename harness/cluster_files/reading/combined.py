@@ -7,7 +7,7 @@ Several files can describe one cluster:
 - Output of `kafka-topics` and `kafka-configs` adds topics, and overrides the files.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -79,10 +79,13 @@ _OF_CLUSTERS = (*_OF_NODES, Form.DESCRIBED, Form.ZOOKEEPER)
 _MOST_NAMED = 8
 
 
-def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) -> Description:
+def read_cluster_files(
+    paths: Iterable[Path], chart_version: str | None = None, chart_files: Collection[str] = ()
+) -> Description:
     """What these files and folders say together. What a tool reported of the running cluster wins over the rest.
 
     chart_version: that of Bitnami's chart, if the user has named it.
+    chart_files: the names of the files that hold its values in another version of the same deployment.
     Raises PropertyError, in one line, for a file of a form that is not read and for files of different clusters.
 
     Each file is first classified by its form (its format, such as Compose or Helm values), and then handed to the
@@ -92,6 +95,9 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     chart = ChartOptions(chart_version, next((path.parent for path in paths if _is_of_chart(path)), None))
     paths = [path for path in paths if not _is_of_chart(path)] or [path.parent for path in paths[:1]]
     given = [(path, folder_files(path) if path.is_dir() else [recognize(path)]) for path in paths]
+    given = [
+        (path, [_as_values(file) if file.path.name in chart_files else file for file in found]) for path, found in given
+    ]
     all_files = [file for _, found in given for file in found]
     usable = _usable_forms(all_files)
     folders = {path: chosen(path, found, usable) for path, found in given if path.is_dir()}
@@ -106,6 +112,7 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
         raise PropertyError("--chart-version: use it with --cluster-file and the values of Bitnami's chart")
     description = _declared(by_form, chart)
     _add_formatted_ids(all_files, description)
+    description.chart_files = {file.path.name for file in by_form[Form.HELM]}
     description.contents = _contents(by_path, description.read_files)
     present = description.skipped_files
     for index, folder in enumerate(folders, 1):
@@ -133,6 +140,11 @@ def read_cluster_files(paths: Iterable[Path], chart_version: str | None = None) 
     if description.platform is Platform.HOSTS:
         note_host_storage(description)
     return description
+
+
+def _as_values(file: File) -> File:
+    """Take YAML that shows no form by itself for values of the chart."""
+    return replace(file, form=Form.HELM) if file.form is Form.OTHER and file.documents else file
 
 
 def _contents(taken: dict[Path, File], others: set[Path]) -> list[tuple[str, Any]]:

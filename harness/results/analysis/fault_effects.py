@@ -8,6 +8,7 @@ from fencepost.checkers.state.timeline import Timeline
 from fencepost.harness.results.analysis.fault_roles import ACTIVE, CONTROLLER, ROLES, ZOOKEEPER, roles_at_faults
 from fencepost.harness.results.analysis.operator_answers import OperatorAnswers
 from fencepost.harness.results.analysis.outages import measurement
+from fencepost.harness.results.analysis.outages.credit import can_have_caused
 from fencepost.harness.results.analysis.outages.measurement import Availability, ChangeKind, RoleChange, availability
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -33,7 +34,7 @@ class FaultEffect(NamedTuple):
     fault: its position in the schedule.
     role: that of its node, as in the campaign's table of faults.
     nodes: those that it has reached.
-    followed: what changed until it and its outages ended. Another fault or the workload may have caused that.
+    followed: what changed until it and its outages ended, if it can have caused that and no other fault is likelier.
     answer: what its request got, if it is an operator's.
     """
 
@@ -79,7 +80,7 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
         hit += f" for {rounded_duration(end_us - fault.time_us)}" if is_lasting else ""
         hit += ", permanently" if fault.remains else ""
         answer = ", ".join(dict.fromkeys(filter(None, (answers.words(part) for part, _ in parts[position]))))
-        followed = _followed(found, fault, end_us)
+        followed = _followed(timeline, found, [part for part, _ in parts[position]], end_us)
         effects.append(
             FaultEffect(
                 position, fault.f, fault.time_us, nodes, role, hit=hit, followed=followed, answer=answer or None
@@ -158,14 +159,15 @@ def _node_words(header: Header, fault: ev.Injected, node: int, role: str) -> str
     return f"{name} {node}"
 
 
-def _followed(found: Availability, fault: ev.Injected, end_us: int) -> list[str]:
-    """Describe the changes of roles, and the services that were down without such a change."""
-    outages = [one for one in found.outages if fault.time_us <= one.from_us < end_us]
+def _followed(timeline: Timeline, found: Availability, parts: Sequence[ev.Injected], end_us: int) -> list[str]:
+    """Describe the changes of roles, and the services that were down without such a change. parts: one fault's."""
+    fault = parts[0]
+    outages = [one for one in found.outages if fault.time_us <= one.from_us < end_us and one.fault in (None, fault.f)]
     # A failover may be complete only after a short fault has ended.
     end_us = max([end_us, *(one.until_us for one in outages if one.ended and one.fault == fault.f)])
+    during = [one for one in found.changes if one.event > fault.index and one.time_us <= end_us]
     controllers, failovers, handovers, shrinks = (
-        [one for one in found.changes if one.kind is kind and one.event > fault.index and one.time_us <= end_us]
-        for kind in ChangeKind
+        [one for one in during if one.kind is kind and can_have_caused(timeline, parts, one)] for kind in ChangeKind
     )
     words = []
     if controllers:

@@ -22,6 +22,7 @@ from fencepost.harness.results.analysis.causes.happened_before import inferred_m
 from fencepost.harness.results.analysis.flaw_lines import change_lines, flaw_lines, java_lines
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.outages.measurement import (
+    CLIENTS,
     CONTROLLER,
     COORDINATOR,
     LEADER,
@@ -47,6 +48,7 @@ _OUTAGE_WORDS = {
     LEADER: "no reachable leader",
     WRITES: "no writes with acks=all",
     COORDINATOR: "no coordinator for its groups",
+    CLIENTS: "requests failed or got no answer",
 }
 
 

@@ -47,7 +47,10 @@ def read_change(
         raise InputError("--planned: give today's files too, with --cluster-file")
     if today.platform is Platform.MSK:
         raise InputError(f"--planned: {UNKNOWN_ROLL}; assess the planned files without --planned")
-    planned = read_cluster_files(paths, options.chart_version)
+    # A file that both sides have is classified once, so that an edit cannot take it out of the comparison.
+    planned = read_cluster_files(paths, options.chart_version, today.chart_files)
+    if planned.chart_files & {path.name for path in today.skipped_files.values()}:
+        today = read_cluster_files(options.files, options.chart_version, planned.chart_files)
     first = before_migration(today) if is_migrating(today) else today
     run_options = build_spec(seed, options, prints_notes=False, any_release=True, description=first)
     today.zookeeper_properties = first.zookeeper_properties

@@ -13,11 +13,14 @@ Four services are measured, each from the moment when it was first available:
 - `coordinator`, of each partition of __consumer_offsets that holds a group: a broker has loaded it, is not paused, and
   a client can reach it.
 
+A node can also be up and not answer. So a time in which the operations of simulated clients failed or waited is an
+outage of `clients`, unless those four explain it.
+
 Roles are tracked for each broker, because a deposed leader or coordinator answers clients until it learns of its
 successor, and says nothing about that successor. Outages shorter than `SHORTEST_US` (an orderly handover) are left out.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
@@ -25,6 +28,7 @@ from typing import NamedTuple
 from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
 from fencepost.checkers.state.rollbacks import ROLLBACK_EVENTS
 from fencepost.checkers.state.timeline import REPLICA_EVENTS, Timeline
+from fencepost.harness.results.analysis.outages.observed import Stall, client_of, stalls, usual_wait_us
 from fencepost.harness.results.analysis.outages.reachability import Reachability
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -33,7 +37,8 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.nemesis.core.events import FOLLOWER_MESSAGES
 
-CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
+SERVICES = ("controller", "leader", "writes", "coordinator", "clients")
+CONTROLLER, LEADER, WRITES, COORDINATOR, CLIENTS = SERVICES
 SHORTEST_US = 20_000
 #: Used in place of a setting while a new coordinator is still loading its groups.
 _LOADING = "loading"
@@ -78,13 +83,19 @@ class ChangeKind(Enum):
 
 
 class RoleChange(NamedTuple):
-    """A node has got a role, or has left an ISR. event: its index. key: the partition, if any."""
+    """A node has got a role, or has left an ISR. event: its index. key: the partition, if any.
+
+    former: the node that has lost the role, or its place in the ISR. None for the first controller.
+    leader: that of the ISR which a node has left.
+    """
 
     kind: ChangeKind
     event: int
     time_us: int
     node: int
+    former: int | None
     key: str | None = None
+    leader: int | None = None
 
 
 class Availability(NamedTuple):
@@ -102,7 +113,46 @@ def availability(timeline: Timeline, end_us: int, shortest_us: int = SHORTEST_US
 
 def outages(header: Header, events: Sequence[Event], shortest_us: int = SHORTEST_US) -> list[Outage]:
     """Return every outage of a history that has at least this length, ordered by end time."""
-    return availability(Timeline.of(header, events), events[-1].time_us if events else 0, shortest_us).outages
+    timeline = Timeline.of(header, events)
+    found = availability(timeline, events[-1].time_us if events else 0, shortest_us).outages
+    if header.target is None and header.application is None and header.clients:
+        found += list(_observed(timeline, events, found, shortest_us))
+    return sorted(found, key=lambda outage: outage.until_us)
+
+
+def _observed(
+    timeline: Timeline, events: Sequence[Event], inferred: Sequence[Outage], shortest_us: int
+) -> Iterator[Outage]:
+    """Yield the stalls that the inferred outages do not explain."""
+    reach, usual_us = Reachability(timeline), max(usual_wait_us(timeline.header), SHORTEST_US)
+    for stall in stalls(timeline, events):
+        unexplained_us = stall.last.time_us - stall.from_us
+        at_us = stall.from_us
+        for outage in sorted((one for one in inferred if one.key == stall.key), key=lambda one: one.from_us):
+            unexplained_us -= max(0, min(outage.until_us, stall.last.time_us) - max(outage.from_us, at_us))
+            at_us = max(at_us, outage.until_us)
+        if unexplained_us > usual_us and stall.last.time_us - stall.from_us >= shortest_us:
+            cause = _fault_of(stall, timeline, reach) or _last_step(timeline, stall.first.index)
+            yield Outage(CLIENTS, stall.key, stall.from_us, stall.last.time_us, ended=True, fault=cause, setting=None)
+
+
+def _fault_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | None:
+    """Return the kind of a fault at a node that the clients needed: when the stall began, or else the next one."""
+    header, began = timeline.header, stall.first.index
+    replicas = timeline.replicas(stall.key).at(began) if stall.key else {}
+    nodes: list[int | None] = [*sorted(replicas, key=lambda node: not replicas[node].leads)]
+    nodes += [client_of(header, stall.first), timeline.controller.at(began).node, *header.servers]
+    later = [fault for fault in timeline.faults if began < fault.index < stall.last.index]
+    for index, time_us in ((began, stall.from_us), *((fault.index, fault.time_us) for fault in later)):
+        reach.move_to(index, time_us)
+        if kind := reach.fault_at(nodes, time_us):
+            return kind
+    return None
+
+
+def _last_step(timeline: Timeline, index: int) -> str | None:
+    """Return the last step of a procedure that did more than wait, up to the event with this index."""
+    return next((step.words for step in timeline.earlier(index + 1, ev.StepBegan) if step.verb != "wait"), None)
 
 
 @dataclass(slots=True)
@@ -239,7 +289,8 @@ class _Observer:
         before, self._controller = self._controller, self._timeline.controller.at(event.index)
         if isinstance(event, ev.ControllerClaimed) and event.node == self._controller.node:
             self._quorum_passed_us = event.time_us
-            self._note(ChangeKind.NEW_CONTROLLER, event.node)
+            claims = (one.node for one in reversed(self.changes) if one.kind is ChangeKind.NEW_CONTROLLER)
+            self._note(ChangeKind.NEW_CONTROLLER, event.node, next(claims, None))
         if self._controller._replace(waiting=before.waiting) != before or isinstance(event, ev.RaftVoters):
             self._update_controller(event.node if isinstance(event, ev.ControllerRenounced) else None)
 
@@ -270,12 +321,14 @@ class _Observer:
         dropped = [node for node in former.isr if node in assigned and node not in latest.isr]
         if latest.start.node != former.start.node:
             kind = ChangeKind.FAILOVER if former.start.node in dropped else ChangeKind.HANDOVER
-            self._note(kind, latest.start.node, name)
+            self._note(kind, latest.start.node, former.start.node, name)
         for node in dropped:
-            self._note(ChangeKind.LEFT_ISR, node, name)
+            self._note(ChangeKind.LEFT_ISR, node, node, name, former.start.node)
 
-    def _note(self, kind: ChangeKind, node: int, key: str | None = None) -> None:
-        self.changes.append(RoleChange(kind, self._index, self._now_us, node, key))
+    def _note(
+        self, kind: ChangeKind, node: int, former: int | None, key: str | None = None, leader: int | None = None
+    ) -> None:
+        self.changes.append(RoleChange(kind, self._index, self._now_us, node, former, key, leader))
 
     def _ends_partition(self, event: ev.ReplicaStopped, deleted: Replica) -> bool:
         """Whether the last leader is deleted. A broker that catches up with a deletion leads, follows, and deletes."""
@@ -422,15 +475,10 @@ class _Observer:
         elif service in self._served:
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
-            fault = fault or self._last_step()
+            fault = fault or _last_step(self._timeline, self._index)
             self._open[service] = Outage(
                 what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides
             )
-
-    def _last_step(self) -> str | None:
-        """Return the last step of a procedure that did more than wait."""
-        steps = self._timeline.earlier(self._index + 1, ev.StepBegan)
-        return next((step.words for step in steps if step.verb != "wait"), None)
 
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:

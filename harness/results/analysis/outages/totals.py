@@ -6,6 +6,7 @@ from itertools import accumulate
 from typing import Any, NamedTuple, Self
 
 from fencepost.harness.results.analysis.outages.measurement import (
+    CLIENTS,
     CONTROLLER,
     COORDINATOR,
     LEADER,
@@ -13,6 +14,9 @@ from fencepost.harness.results.analysis.outages.measurement import (
     WRITES,
     Outage,
 )
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import rough_duration
 
@@ -22,6 +26,7 @@ _WORDS = {
     LEADER: ("leaders", "{key} had no leader for {time}"),
     WRITES: ("acks=all", "{key} could not commit acks=all writes for {time}"),
     COORDINATOR: ("groups", "the groups of {key} had no coordinator for {time}"),
+    CLIENTS: ("as clients saw", "requests for {key} failed or got no answer for {time}"),
 }
 #: The fault name for outages that no fault caused.
 NO_FAULT = "no fault"
@@ -54,7 +59,7 @@ class OutageStats:
             if (
                 used_topics is None
                 or outage.key is None
-                or outage.what == COORDINATOR
+                or outage.what in (COORDINATOR, CLIENTS)
                 or topic_of(outage.key) in used_topics
             ):
                 stats.worst_in_use = _longer(stats.worst_in_use, outage)
@@ -202,12 +207,27 @@ def outage_words(outage: Outage, times: int, with_cause: bool = True) -> str:
     to_the_end = "" if outage.ended else ", until the run ended"
     if outage.ended and outage.until_back:
         to_the_end = ", until a broker was back"
-    return f"{_WORDS[outage.what][1].format(key=outage.key, time=time)}{to_the_end}" + (
+    return f"{_WORDS[outage.what][1].format(key=outage.key or 'the controller', time=time)}{to_the_end}" + (
         f" ({why})" if with_cause else ""
     )
 
 
+def start_notes(header: Header, events: Iterable[Event]) -> list[str]:
+    """Return how long the steps' downtime assumes that a broker takes to start, if one has started in a step."""
+    started_us, longest_us, has_begun = dict[int | None, int](), 0, False
+    for event in events:
+        has_begun = has_begun or isinstance(event, ev.StepBegan)
+        if has_begun and isinstance(event, ev.NodeStarted):
+            started_us[event.node] = event.time_us
+        elif isinstance(event, ev.BrokerState) and event.state == "RUNNING" and event.node in started_us:
+            longest_us = max(longest_us, event.time_us - started_us.pop(event.node))
+    time = rough_duration(longest_us * header.times_divided_by)
+    return [f"downtime assumes that a broker starts within {time}; add what yours need beyond that"] * bool(longest_us)
+
+
 def scale_notes(times: int) -> list[str]:
     """Return a caveat for the downtime of steps, if the run has shortened the user's timeouts by this factor."""
-    note = f"downtime is scaled by {times} from shortened timeouts, which overstates one that waits for no timeout"
+    note = (
+        f"downtime is scaled by {times} from shortened timeouts, which overstates a handover that waits for no timeout"
+    )
     return [note] if times > 1 else []

@@ -10,6 +10,7 @@ from planned_files import (
     SLOWER,
     SMALL,
     change_of,
+    chart,
     compose,
     folder,
     hybrid,
@@ -202,3 +203,23 @@ def test_a_setting_is_harmless_only_with_a_usual_value(name, usual, other):
 def test_a_planned_transaction_log_needs_a_spare_replica(minimum, doubts):
     effects = Effects(settings=[SettingChange("transaction.state.log.min.isr", "2", minimum, 1, "")], stops=[1])
     assert len(writes_check(RunSpec(seed=1, draws_cluster=False), [], effects, ()).doubts) == doubts
+
+
+@pytest.mark.parametrize(("storage", "action"), [("ephemeral", "format"), ("persistent-claim", "restart")])
+def test_a_replaced_pod_on_ephemeral_storage_loses_its_disk(storage: str, action: str) -> None:
+    today, planned = (
+        [text.replace("persistent-claim", storage) for text in strimzi(version=one)] for one in ("4.1.1", "4.2.0")
+    )
+    assert next(iter(change_of(today, planned).steps.values())).action == action
+
+
+@pytest.mark.parametrize("mirrored", ["today", "planned"])
+def test_an_overlay_that_only_one_side_shows_to_be_the_charts_is_read_on_both(mirrored: str) -> None:
+    for side in ("today", "planned"):
+        image = "image:\n  repository: mirror/broker\n" * (side == mirrored)
+        Path(folder(side, []), "values-site.yaml").write_text(
+            f"kraft:\n  enabled: true\nbroker:\n  replicaCount: 2\n{image}"
+        )
+    change = change_of(chart(3), chart(3))
+    assert len(change.roll.ids) == 5
+    assert "stop" not in [step.action for step in change.steps.values()]
