@@ -9,14 +9,16 @@ from collections.abc import Mapping, Sequence
 from io import StringIO
 from typing import Any
 
-from fencepost.checkers.core.claims import Claim, ClaimKind, Claims
-from fencepost.checkers.core.plugin_claims import patch_lines, plugin_lines, waived_words
+from fencepost.checkers.core.claims import Claim, ClaimKind, Claims, Count
+from fencepost.checkers.core.plugin_claims import waived_words
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.results.terminal.totals import loss_words
+from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.text.plurals import count
+
+_BESIDE_GUARANTEES = (ClaimKind.CHANGE, ClaimKind.PATCH, ClaimKind.PLUGIN_FAULT)
 
 
 class SessionSummary:
@@ -28,18 +30,17 @@ class SessionSummary:
     """
 
     def __init__(self) -> None:
-        self.valid = self.set_aside = self.expected_failures = self._faults = 0
+        self.valid = self.set_aside = self.expected_failures = 0
         self._claims = Claims()
 
     def add(self, verdict: Verdict, claims: Sequence[Claim], is_set_aside: bool = False) -> None:
         """Count a run. Only a valid run adds to the guarantees."""
         if verdict == VALID:
             self.valid += 1
-            self._faults += guarantees.faults_in(claims)
             # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
             self._claims.add(
-                claim for claim in claims if claim.kind in (ClaimKind.CHANGE, ClaimKind.PATCH, ClaimKind.PLUGIN_FAULT)
+                claim for claim in claims if claim.kind in _BESIDE_GUARANTEES or claim.counts[Count.INJECTED]
             )
         elif is_set_aside:
             self.set_aside += 1
@@ -53,7 +54,6 @@ class SessionSummary:
             "valid": self.valid,
             "set_aside": self.set_aside,
             "expected_failures": self.expected_failures,
-            "faults": self._faults,
             "claims": claims,
         }
 
@@ -62,27 +62,37 @@ class SessionSummary:
         self.valid += data["valid"]
         self.set_aside += data["set_aside"]
         self.expected_failures += data["expected_failures"]
-        self._faults += data["faults"]
         self._claims.add(map(Claim.from_json, data["claims"]))
 
-    def words(self, width: int | None) -> str:
+    def words(self, width: int | None, verbose: bool = False) -> str:
         """Return the summary as text: the number of valid runs, and a line for each guarantee.
 
         width: the terminal's columns; None without one.
         """
         text, claims = StringIO(), self._claims.in_order()
-        screen = Screen(Printer(text, width))
+        screen = Screen(Printer(text, width), verbose)
         changed = " (model changed by a plugin)" if any(claim.kind == ClaimKind.CHANGE for claim in claims) else ""
-        size = guarantees.runs_words(self.valid, self._faults)
-        screen.heading(f"VALID: {size}{loss_words(claims)}{changed}{waived_words(claims)}")
-        shown = [claim for claim in claims if claim.kind.is_guarantee]
-        guarantees.add_guarantees(screen, shown, self._faults > 0, in_pytest=True)
-        screen.listed("plugin", plugin_lines(claims))
-        screen.listed("patch", patch_lines(claims))
-        screen.listed("not checked", guarantees.notable_skips(claims))
+        summary = Summary(claims, self.valid, in_pytest=True)
+        screen.heading(f"VALID: {summary.size}{summary.losses}{changed}{waived_words(claims)}")
+        # Some tests may have a program, and others only the cluster.
+        of_cluster = [claim for claim in claims if not guarantees.is_of_program(claim)]
+        has_both = not summary.is_of_simulation and guarantees.is_of_simulation(of_cluster)
+        if has_both:
+            of_program = [claim for claim in claims if claim not in of_cluster or claim.counts[Count.INJECTED]]
+            _add_guarantees(screen, Summary(of_program, in_pytest=True))
+        _add_guarantees(screen, Summary(of_cluster, in_pytest=True) if has_both else summary)
         if self.set_aside:
             screen.listed("set aside", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])
         if self.expected_failures:
             screen.listed("not valid", [f"{count(self.expected_failures, 'more run')}, as the tests expect"])
         screen.show()
         return text.getvalue()
+
+
+def _add_guarantees(screen: Screen, summary: Summary) -> None:
+    # Only a workload that is about transactions or share groups gives them anything to compare.
+    compared = {claim.kind for claim in summary.claims if claim.comparisons}
+    summary.add_guarantees(screen, compared & {ClaimKind.TRANSACTIONS, ClaimKind.SHARE_GROUPS})
+    screen.listed("by design", summary.by_design(screen.verbose))
+    with screen.verbose_if(summary.is_of_simulation):
+        screen.listed("not checked", guarantees.notable_skips(summary.claims))

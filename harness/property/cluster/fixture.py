@@ -44,7 +44,8 @@ from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of
-from fencepost.harness.results.terminal.notes import checker_notes, losses_by_design
+from fencepost.harness.results.terminal.notes import checker_notes
+from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.printer import Printer
@@ -223,7 +224,7 @@ class ClusterRun:
                 for skip in skipped
                 if skip.fault is None or not faults[skip.fault].is_generated
             ),
-            *losses_by_design(loss.reason for one in result.results for loss in one.excused),
+            *Summary(result.claims, tolerated=(loss.reason for one in result.results for loss in one.excused)).notes,
             *attribute_notes(result.spec.plugins),
         ]
 

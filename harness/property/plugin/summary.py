@@ -63,4 +63,4 @@ def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter", exitsta
     """Print the summary, if all tests have passed and at least one run was valid."""
     if exitstatus == pytest.ExitCode.OK and context.summary is not None and context.summary.valid:
         terminalreporter.section("fencepost")
-        terminalreporter.write(context.summary.words(context.width))
+        terminalreporter.write(context.summary.words(context.width, terminalreporter.verbosity > 0))

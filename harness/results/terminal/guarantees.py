@@ -40,8 +40,6 @@ OF_ACLS_AND_SESSIONS = frozenset(
     }
 )
 LINEARIZABILITY = "linearizability"
-#: The titles are padded to this width. A longer one takes the room that it needs.
-_TITLE = 21
 _ONLY_BY_DESIGN = "broken only by design"
 
 
@@ -97,32 +95,14 @@ def essential(claims: Iterable[Claim], asked: Collection[ClaimKind]) -> list[Cla
     return [claim for claim in leading(claims) if claim.kind in kinds or claim.outcome == Outcome.NOT_CHECKED]
 
 
-def add_guarantees(
-    screen: Screen, claims: Sequence[Claim], has_faults: bool, in_pytest: bool = False, is_brief: bool = False
-) -> None:
-    """Add a line for each guarantee that says what tested it. A client library has a table of its own.
-
-    is_brief: leave out the counts of comparisons, and what became of the data that was not lost.
-    """
-    shown = [claim for claim in claims if claim.kind != ClaimKind.CLIENT_LIBRARY]
-    width = max([_TITLE, *(len(claim.title) for claim in shown)])
-    for claim in shown:
-        words = claim_words(claim, has_faults, in_pytest, is_brief)
-        screen.heading(f"  {claim.title:<{width}}  {words}", hang=_TITLE + 4)
-        if claim.kind == ClaimKind.METADATA_CONSISTENCY:
-            status, evidence = linearizability(shown, is_brief)
-            words = evidence if status == "held" else f"{status}: {evidence}"
-            screen.heading(f"  {LINEARIZABILITY:<{width}}  {words}", hang=_TITLE + 4)
-
-
-def linearizability(claims: Iterable[Claim], is_brief: bool = False) -> tuple[str, str]:
+def linearizability(claims: Iterable[Claim], is_simulated: bool = False) -> tuple[str, str]:
     """Return the status and the evidence of the searches for linearizations, which are part of several claims."""
     searched = [claim for claim in claims if claim.counts[Count.LINEARIZED_KEYS]]
     operations, keys, violated = (
         sum(claim.counts[what] for claim in searched)
         for what in (Count.LINEARIZED_OPERATIONS, Count.LINEARIZED_KEYS, Count.NOT_LINEARIZABLE)
     )
-    size = f"{count(operations, 'operation')} on {'metadata and offsets' if is_brief else count(keys, 'key')}"
+    size = f"{count(operations, 'operation')} on {'metadata and offsets' if is_simulated else count(keys, 'key')}"
     if violated:
         return "violated", f"{count(violated, 'key')} with a violation, of {size}"
     if any(claim.gaps for claim in searched):
@@ -148,7 +128,7 @@ def invariant_lines(claims: Sequence[Claim]) -> list[str]:
     return [f"{outcome}: {', '.join(names)}" for outcome, names in titles.items()]
 
 
-def why_untried(claim: Claim, has_faults: bool) -> str | None:
+def why_untried(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str | None:
     """Return why nothing could have broken a claim that has held or is waived, or None if something could have."""
     if claim.status == Status.WAIVED:
         return _waiver_reasons(claim) or "nothing to compare"
@@ -160,7 +140,7 @@ def why_untried(claim: Claim, has_faults: bool) -> str | None:
         return "no transaction was counted as committed or aborted"
     if _was_challenged(claim, has_faults):
         return None
-    return "no fault" if is_of_program(claim) else why_unchallenged(claim, in_pytest=False)
+    return "no fault" if is_of_program(claim) else why_unchallenged(claim, in_pytest)
 
 
 def _waiver_reasons(claim: Claim) -> str:
@@ -175,15 +155,18 @@ def _was_challenged(claim: Claim, has_faults: bool) -> bool:
     )
 
 
-def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_brief: bool = False) -> str:
-    """Return what tested a claim that has held or is waived: "held through 17 failovers", "not tried: no failover"."""
+def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simulated: bool = False) -> str:
+    """Return what tested a claim that has held or is waived: "held through 17 failovers", "not tried: no failover".
+
+    is_simulated: say what happened to the cluster, and leave the counts of comparisons to `details_of`.
+    """
     if claim.outcome == Outcome.NOT_CHECKED and claim.by_design:
         return f"not checked where {' or '.join(map(causes.reason_words, claim.by_design))}"
-    if is_brief and claim.kind in OF_COMMITTED_DATA:
-        return _data_words(claim, has_faults)
+    if is_simulated and claim.kind in OF_COMMITTED_DATA:
+        return _data_words(claim, has_faults, in_pytest)
     if claim.status == Status.WAIVED and not claim.counts[Count.ACKNOWLEDGED]:
         return f"not tried: {_waiver_reasons(claim) or 'nothing to compare' + operations_advice(claim, in_pytest)}"
-    words = _held_words(claim, is_brief)
+    words = _held_words(claim, is_simulated)
     if claim.by_design and not claim.counts[Count.EXPECTED_LOSSES] and not is_of_program(claim):
         words = f"{words}; {_ONLY_BY_DESIGN}" if claim.counts[Count.ACKNOWLEDGED] else _ONLY_BY_DESIGN
     if allowed := claim.waivers[causes.ALLOWED.name]:
@@ -198,44 +181,71 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_brie
     return f"{words}; {untried}" if claim.counts[Count.ACKNOWLEDGED] else untried
 
 
-def _data_words(claim: Claim, has_faults: bool) -> str:
+def _data_words(claim: Claim, has_faults: bool, in_pytest: bool) -> str:
     """Say how many records or commits were lost, and how many that should still exist were not read back."""
     counts = claim.counts
     if not counts[Count.ACKNOWLEDGED]:
-        return _ONLY_BY_DESIGN if claim.by_design else "not tried: none was acknowledged to a client"
+        untried = f"not tried: none was acknowledged to a client{operations_advice(claim, in_pytest)}"
+        return _ONLY_BY_DESIGN if claim.by_design else untried
     checked, lost = counts[Count.ACKNOWLEDGED] - counts[Count.NOT_READ], counts[Count.EXPECTED_LOSSES]
     things = count(checked, "commit" if claim.kind == ClaimKind.COMMITTED_OFFSETS else "record")
     if lost:
         words = f"{lost:,} of {things} lost by design"
     elif claim.by_design:
         words = f"none of {things} is missing, but see `by design`"
-    elif why := why_untried(claim, has_faults):
+    elif why := why_untried(claim, has_faults, in_pytest):
         words = f"{things} kept; not tried: {why}" if checked else f"not tried: {why}"
     else:
         words = f"held: none of {things} was lost"
     unread = counts[Count.NOT_READ] - claim.waivers[causes.DELETED_TOPIC.name]
-    why = joined((causes.reason_words(reason) for reason in claim.waivers if reason != causes.DELETED_TOPIC.name), "or")
-    return f"{words}; {unread:,} more not checked, because {why}" if unread > 0 and checked else words
+    reasons = _why_unread(claim)
+    why = f"because {reasons[0]}" if len(reasons) == 1 else f"for {count(len(reasons), 'reason')}"
+    return f"{words}; {unread:,} more not checked, {why}" if unread > 0 and checked else words
+
+
+def _why_unread(claim: Claim) -> list[str]:
+    return [causes.reason_words(reason) for reason in claim.waivers if reason != causes.DELETED_TOPIC.name]
+
+
+def details_of(claim: Claim) -> str:
+    """Return the figures behind the words for a simulation's claim, or nothing if the words have them all."""
+    if claim.kind in OF_COMMITTED_DATA and (acknowledged := claim.counts[Count.ACKNOWLEDGED]):
+        reasons = _why_unread(claim)
+        why = f"; not checked because {joined(reasons, 'or')}" if len(reasons) > 1 else ""
+        return f"of all {acknowledged:,} acknowledged: {_balance_words(claim)}{why}"
+    if claim.kind == ClaimKind.EPOCH_FENCING and any(claim.stale_requests.values()):
+        return _refusals_words(claim)
+    if claim.kind in (ClaimKind.METADATA_CONSISTENCY, ClaimKind.SHARE_GROUPS) and claim.comparisons:
+        return count(_comparisons(claim), "comparison")
+    return ""
+
+
+def _comparisons(claim: Claim) -> int:
+    return claim.comparisons - sum(one.compared for rule, one in claim.rules.items() if rule in OF_ACLS_AND_SESSIONS)
+
+
+def _refusals_words(claim: Claim) -> str:
+    counted = [f"{number:,} {kind}" for kind, number in claim.stale_requests.items() if number]
+    return f"stale requests refused: {', '.join(counted)}"
 
 
 def _epochs(claim: Claim, were_tried: bool) -> list[str]:
     return [kind for kind in MAIN_EPOCHS if bool(claim.stale_requests[kind]) == were_tried]
 
 
-def _fencing_words(claim: Claim, is_brief: bool) -> str:
+def _fencing_words(claim: Claim, is_simulated: bool) -> str:
     """Say for which kinds of epoch a stale request was refused, and for which none came."""
     if not claim.stale_requests:  # the result of an earlier release
         return f"{count(claim.counts[Count.CHALLENGES], 'stale request')} refused, of unknown kinds of epoch"
-    counted = [f"{number:,} {kind}" for kind, number in claim.stale_requests.items() if number]
     untried = _epochs(claim, were_tried=False)
     return (
         f"held for {joined(_epochs(claim, were_tried=True))} epochs"
         + (f"; not tried: no stale {joined(untried, 'or')} epoch arrived" if untried else "")
-        + ("" if is_brief else f" (stale requests refused: {', '.join(counted)})")
+        + ("" if is_simulated else f" ({_refusals_words(claim)})")
     )
 
 
-def _held_words(claim: Claim, is_brief: bool) -> str:
+def _held_words(claim: Claim, is_simulated: bool) -> str:
     counts = claim.counts
     match claim.kind:
         case ClaimKind.PROCEDURE:
@@ -243,7 +253,7 @@ def _held_words(claim: Claim, is_brief: bool) -> str:
         case ClaimKind.SINGLE_CONTROLLER if counts[Count.CHALLENGES]:
             return f"held through {count(counts[Count.CHALLENGES], 'failover')}"
         case ClaimKind.EPOCH_FENCING if counts[Count.CHALLENGES]:
-            return _fencing_words(claim, is_brief)
+            return _fencing_words(claim, is_simulated)
         case ClaimKind.COMMITTED_OFFSETS if counts[Count.ACKNOWLEDGED]:
             return f"{count(counts[Count.ACKNOWLEDGED], 'commit')}, {_balance_words(claim)}"
         case ClaimKind.ACKNOWLEDGED_RECORDS if counts[Count.ACKNOWLEDGED]:
@@ -252,15 +262,14 @@ def _held_words(claim: Claim, is_brief: bool) -> str:
             return "not tried: none was acknowledged to a client"
         case ClaimKind.TRANSACTIONS if counts[Count.COMMITTED] or counts[Count.ABORTED]:
             return f"held for {counts[Count.COMMITTED]:,} committed and {counts[Count.ABORTED]:,} aborted"
-        case ClaimKind.METADATA_CONSISTENCY if is_brief and Count.RESTARTS in counts:
+        case ClaimKind.METADATA_CONSISTENCY if is_simulated and Count.RESTARTS in counts:
             events = {"failover": counts[Count.FAILOVERS], "restart": counts[Count.RESTARTS]}
             of_nodes = " and ".join(count(number, noun) for noun, number in events.items() if number)
             return f"held through {of_nodes or count(counts[Count.CHALLENGES], 'leader change')}"
-        case ClaimKind.SHARE_GROUPS if is_brief:
+        case ClaimKind.SHARE_GROUPS if is_simulated:
             return "held"
         case ClaimKind.METADATA_CONSISTENCY:
-            aside = sum(checks.compared for rule, checks in claim.rules.items() if rule in OF_ACLS_AND_SESSIONS)
-            return f"held in {count(claim.comparisons - aside, 'comparison')}"
+            return f"held in {count(_comparisons(claim), 'comparison')}"
         case ClaimKind.PIPELINE:
             return f"held for {count(counts[Count.RECORDS], 'record')}"
         case ClaimKind.VERIFY:

@@ -1,7 +1,7 @@
 """JUnit XML, the format in which CI systems read test results.
 
 `invalid` is a failure and `unknown` is an error, so a job that reads only this file never passes without evidence.
-The notes that the terminal shows are in the `system-out` of their case.
+The notes that the terminal shows are in the `system-out` of their case, and its summary in that of the suite.
 """
 
 import re
@@ -15,7 +15,8 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.analysis.flaw_lines import change_lines, java_lines
 from fencepost.harness.results.runs.report import RunReport
-from fencepost.harness.results.terminal.notes import losses_by_design, notes_of
+from fencepost.harness.results.terminal.notes import notes_of
+from fencepost.harness.results.terminal.summary import Summary, summary_of
 from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
 from fencepost.harness.simulation.plugins.plugin import changed_words
@@ -61,14 +62,13 @@ def case_of(name: str, report: RunReport, replay: str, seconds: float = 0.0, not
             *(f"  because {cause}" for cause in violation.step_lines),
         ]
     lines = lines or list(report.reasons)
-    losses = losses_by_design(loss.reason for loss in report.losses_by_design)
     return JunitCase(
         name + changed_words(report.plugins, report.kafka_code),
         report.verdict,
         next(iter(lines), ""),
         (*lines, *change_lines(report.violations), *java_lines(report.violations), f"replay: {replay}"),
         seconds,
-        tuple(dict.fromkeys([*notes, *notes_of(report), *losses])),
+        tuple(dict.fromkeys([*notes, *notes_of(report), *summary_of(report).notes])),
     )
 
 
@@ -86,7 +86,9 @@ def remove_junit(path: Path | None) -> None:
         remove_output(path, JUNIT, _OPTION)
 
 
-def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[JunitCase]]) -> None:
+def write_junit(
+    path: Path | None, command: str, cases: Callable[[], Iterable[JunitCase]], summary: Summary | None = None
+) -> None:
     """Write one suite, unless `path` is None. `cases` is called twice, so they need not fit in memory.
 
     Raises InputError if another file has that name, and StoreError if it cannot be written.
@@ -106,6 +108,10 @@ def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Ju
             f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name="{escape(suite)}" {totals}>\n'
         )
         file.writelines(f"{tostring(_element(case, command), encoding='unicode')}\n" for case in cases())
+        if summary is not None and summary.claims:
+            shown = Element("system-out")
+            shown.text = "\n".join(map(_text, summary.lines()))
+            file.write(f"{tostring(shown, encoding='unicode')}\n")
         file.write("</testsuite>\n</testsuites>\n")
 
 

@@ -5,10 +5,8 @@ warnings all take their selection from here. A loss by design is lost data that 
 an unclean election. It is reported, but is no violation.
 """
 
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
-from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.stalls import Stalls
@@ -17,9 +15,7 @@ from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
-from fencepost.checkers.policy.causes import SLOW
 from fencepost.harness.results.runs.report import RunReport
-from fencepost.histories.text.plurals import count
 
 #: The checkers whose notes say what a valid run did not test.
 _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)
@@ -44,26 +40,3 @@ def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]
 def notes_of(report: RunReport) -> list[str]:
     """Return the notes to show beside the verdict of a run."""
     return checker_notes(report.verdict, ((each.checker, each.notes) for each in report.checkers))
-
-
-def by_reason_words(reasons: Mapping[str, int], thing: str) -> list[str]:
-    """Return one line for all reasons, or none: "3 losses by design: 2 last-replica-standing, 1 unclean-election"."""
-    each = [f"{number:,} {reason}" if len(reasons) > 1 else reason for reason, number in reasons.items()]
-    return [f"{count(sum(reasons.values()), thing)}: {', '.join(each)}"] if each else []
-
-
-def losses_by_design(reasons: Iterable[str]) -> list[str]:
-    """Count the losses by design, and return a line for each reason: "2 losses by design: last-replica-standing".
-
-    reasons: one item for each loss.
-    """
-    return [
-        Note.of(
-            NoteKind.EXPECTED_LOSS,
-            reason,
-            f"{count(number, 'missed limit')}: {SLOW.words}"
-            if reason == SLOW.name
-            else f"{count(number, 'loss')} by design: {reason}",
-        )
-        for reason, number in Counter(reasons).items()
-    ]

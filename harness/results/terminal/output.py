@@ -4,28 +4,34 @@ The `add_` functions put rows on a screen. The `print_` functions print at once.
 """
 
 import shlex
-from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
-from fencepost.checkers.core.plugin_claims import WAIVED, patch_lines, plugin_lines, waived_words
+from fencepost.checkers.core.plugin_claims import waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
-from fencepost.checkers.policy.causes import MAJORITY_LOST, SLOW
+from fencepost.checkers.policy.causes import MAJORITY_LOST
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
-from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats, outage_words, scale_notes
+from fencepost.harness.results.analysis.outages.totals import (
+    Downtime,
+    OutageStats,
+    outage_words,
+    scale_notes,
+    start_notes,
+)
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
-from fencepost.harness.results.terminal.notes import by_reason_words, notes_of
+from fencepost.harness.results.terminal.notes import notes_of
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed
 from fencepost.harness.results.terminal.screen import Screen, Shown
+from fencepost.harness.results.terminal.summary import Summary, summary_of
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import ReportedLoss
@@ -126,7 +132,7 @@ def _downtime_of_steps(result: "RunResult") -> list[str]:
     """Return the worst outage that each step of a procedure has caused."""
     steps, worst = [event.words for event in result.events if isinstance(event, StepBegan)], result.away.worst_by_cause
     lines = [outage_words(worst[step], result.header.times_divided_by) for step in steps if step in worst]
-    scale = scale_notes(result.header.times_divided_by) if lines else []
+    scale = [*start_notes(result.header, result.events), *scale_notes(result.header.times_divided_by)] if lines else []
     if len(lines) < len(steps):
         lines.append("none from the other steps" if lines else "none from any step")
     return lines + scale
@@ -320,9 +326,10 @@ def add_verdict(
     """
     violations, verdict = lowest_first(report.violations), report.verdict
     broken = f"  {rules_words(violations)}" if violations else ""
-    claims = report.claims or ()
-    shown = f": {guarantees.runs_words(1, guarantees.faults_in(claims))}" if verdict == "valid" and claims else ""
-    shown += totals.loss_words(guarantees.leading(claims)) + guarantees.unchecked_words(claims) if shown else ""
+    claims, summary = report.claims or (), summary_of(report)
+    shown = f": {summary.size}{summary.losses}{guarantees.unchecked_words(claims)}" * (
+        verdict == "valid" and bool(claims)
+    )
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
     changed = changed_words(report.plugins, report.kafka_code) + waived_words(claims)
@@ -343,11 +350,11 @@ def add_verdict(
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("invariants", guarantees.invariant_lines(claims))
     if is_brief(screen, verdict, claims):
-        screen.listed("by design", totals.by_design_lines(claims))
+        screen.listed("by design", summary.by_design())
         stranded = LEADER_ELECTED.name, MAJORITY_LOST.name
         screen.listed("quorum", [one.message for one in report.losses_by_design if (one.rule, one.reason) == stranded])
     else:
-        add_tolerated(screen, verdict, report.losses_by_design)
+        add_tolerated(screen, verdict, report.losses_by_design, claims)
         add_unchecked(screen, verdict, claims)
     add_comparison(screen, report.baseline, bool(violations))
 
@@ -357,13 +364,7 @@ def add_guarantees(
 ) -> None:
     """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
     if verdict == "valid":
-        brief = is_brief(screen, verdict, claims)
-        shown = guarantees.essential(claims, asked) if brief else guarantees.leading(claims)
-        if screen.verbose:
-            shown += [claim for claim in claims if claim.kind.is_guarantee and claim not in shown]
-        guarantees.add_guarantees(screen, shown, guarantees.faults_in(claims) > 0, is_brief=brief)
-        screen.listed("plugin", plugin_lines(claims))
-        screen.listed("patch", patch_lines(claims))
+        Summary(claims).add_guarantees(screen, asked)
     screen.listed("slow", totals.slow_lines(claims))
 
 
@@ -380,11 +381,14 @@ def _add_evidence(screen: Screen, report: RunReport) -> None:
     screen.listed("left out", [left_out] if left_out else [], Shown.VERBOSE)
 
 
-def add_tolerated(screen: Screen, verdict: Verdict, losses: Iterable[ReportedLoss]) -> None:
+def add_tolerated(
+    screen: Screen, verdict: Verdict, losses: Iterable[ReportedLoss], claims: Sequence[Claim] = ()
+) -> None:
     """Add the losses that are expected with this configuration: their number by reason, or each with --verbose."""
     if not screen.verbose:
-        reasons = Counter(loss.reason for loss in losses if loss.reason not in (WAIVED, SLOW.name))  # shown above
-        add_caveats(screen, verdict, "by design", by_reason_words(reasons, "loss"))
+        add_caveats(
+            screen, verdict, "by design", Summary(claims, tolerated=(loss.reason for loss in losses)).by_design()
+        )
         return
     by_reason: dict[str, list[str]] = {}
     for loss in losses:

@@ -133,7 +133,7 @@ def test_a_lost_write_with_weak_acks_is_an_expected_loss(cluster):
         Fault("kill", at="1.6s", duration="2s", target="leader orders-0"),
     ]
     writes = [{**WRITE, "at": "1s"}, {**WRITE, "acks": 1}]
-    with pytest.warns(FencepostWarning, match="1 loss by design: weak-acks"):
+    with pytest.warns(FencepostWarning, match="by design: 1 record: "):
         assert cluster.run(faults, writes)
     assert ClusterUnderTest(replace(cluster.spec, excuses=False)).run(faults, writes).rules == ["NoAckedRecordLost"]
 

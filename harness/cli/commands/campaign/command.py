@@ -120,7 +120,10 @@ def campaign(options: CampaignOptions) -> int:
     output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
     minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
     write_junit(
-        options.junit, "campaign", lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster))
+        options.junit,
+        "campaign",
+        lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster)),
+        campaign_output.summary_of(done),
     )
     return EXIT_CODES[done.verdict]
 

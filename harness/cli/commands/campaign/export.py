@@ -144,6 +144,7 @@ def junit_cases(
             outcome.verdict,
             violations=outcome.violations,
             losses_by_design=outcome.excused,
+            claims=outcome.claims,
             reasons=[outcome.reason or ""],
         )
         name = (

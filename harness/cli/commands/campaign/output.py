@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import OF_PLUGINS, GapKind
 from fencepost.checkers.core.plugin_claims import waived_words
+from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.campaign.broken_rules import (
     add_breaches_as_released,
@@ -36,6 +37,7 @@ from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed, is_all_generated
 from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
+from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.run_options.option_effects import missing_faults, with_missing_faults
@@ -104,6 +106,18 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
     return show
 
 
+def summary_of(campaign: Campaign) -> Summary:
+    """Return the summary of the runs that count. Those that were set aside have tested nothing."""
+    runs = campaign.done - min(campaign.count("unknown"), campaign.series.set_aside.total())
+    return Summary(campaign.conclusion().claims, runs, campaign.losses_by_design.elements())
+
+
+def _layout_of(campaign: Campaign) -> Verdict:
+    """Return the verdict whose layout the campaign gets. After Ctrl-C, the runs so far are shown as passed ones are."""
+    is_only_interrupted = campaign.interrupted and 0 < campaign.done == campaign.count("valid")
+    return "valid" if is_only_interrupted and campaign.verdict == "unknown" else campaign.verdict
+
+
 def print_campaign(
     campaign: Campaign,
     verbose: bool = False,
@@ -125,7 +139,7 @@ def print_campaign(
     if has_written_faults:
         screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
         output.add_written_notes(screen, campaign.config.spec)
-    if output.is_brief(screen, campaign.verdict, campaign.conclusion().claims):
+    if output.is_brief(screen, _layout_of(campaign), campaign.conclusion().claims):
         if has_written_faults or campaign.config.spec.procedure:
             output.add_downtime_in_use(screen, campaign.downtime, cluster.times_divided_by)
         _add_branches_and_migrations(screen, campaign)
@@ -230,7 +244,7 @@ def add_verdict(
     else:
         _add_failures(screen, campaign, smallest)
     asked = output.asked_guarantees(campaign.config.spec) if campaign.config.is_simulation else []
-    output.add_guarantees(screen, verdict, conclusion.claims, asked)
+    output.add_guarantees(screen, _layout_of(campaign), conclusion.claims, asked)
     _add_unknown(screen, campaign)
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
     screen.listed("plugin", [gap.message for gap in of_failures if gap.kind in OF_PLUGINS][:1])
@@ -242,17 +256,17 @@ def add_verdict(
         screen.listed("plugin", [f'if this loss is intended, declare it with waives = ["{NO_MORE_LOSS}"]'])
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
-    if output.is_brief(screen, verdict, conclusion.claims):
-        screen.listed("by design", totals.by_design_lines(conclusion.claims))
+    summary = summary_of(campaign)
+    if output.is_brief(screen, _layout_of(campaign), conclusion.claims):
+        screen.listed("by design", summary.by_design())
         return
-    if verdict != "invalid":
-        screen.listed("lost", totals.loss_lines(conclusion.claims))
     if screen.verbose:
+        screen.listed("lost", totals.loss_lines(conclusion.claims) if verdict != "invalid" else [])
         losses = ((outcome.name, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
         named = (loss._replace(message=f"{name}: {loss.message}") for name, loss in losses)
         output.add_tolerated(screen, verdict, named)
     elif verdict != "invalid":
-        screen.listed("by design", totals.tolerated_lines(campaign.losses_by_design, conclusion.claims))
+        screen.listed("by design", summary.by_design())
     with screen.verbose_if(verdict == "invalid"):
         output.add_unchecked(screen, verdict, conclusion.claims)
 
@@ -427,7 +441,8 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
     conclusion = campaign.conclusion()
     if conclusion.gaps:
         return f"{conclusion.gaps[0].message}."
-    words = guarantees.runs_words(runs - unknown, guarantees.faults_in(conclusion.claims))
+    summary = summary_of(campaign)
+    words = summary.size
     if idle := campaign.series.without_fault:
         words += f" ({idle} more had no fault injected)"
     if idle := campaign.series.set_aside[GapKind.IDLE_RULE]:
@@ -435,7 +450,7 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
     if idle := campaign.series.set_aside[GapKind.IDLE_WORKLOAD]:
         words += f" (in {idle} more, your operations achieved nothing)"
     words += f": {bugs} was not caught" if campaign.config.sought else ""
-    return words + totals.loss_words(guarantees.leading(conclusion.claims))
+    return words + summary.losses
 
 
 def _add_next(screen: Screen, campaign: Campaign) -> None:

@@ -156,6 +156,7 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.screen import Screen
+    from fencepost.harness.results.terminal.summary import summary_of
 
     request = request_of(options)
     remove_junit(options.junit)
@@ -172,7 +173,7 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
                 setup.listed("upgrade", [path, *(phase.words for phase in real.phases)], hang=2)
             output.print_run(result, report, options.verbose, setup=setup, figures=real.figures)
     case = case_of(result.spec.name, report, replay, time.monotonic() - began)
-    write_junit(options.junit, "real", lambda: [case])
+    write_junit(options.junit, "real", lambda: [case], summary_of(report))
     return EXIT_CODES[report.verdict]
 
 

@@ -70,6 +70,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.own_failure import is_all_generated
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.results.terminal.summary import summary_of
     from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
     from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
@@ -110,6 +111,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
         )
     output.warn_unstored([report.unstored])
     notes = run_options.all_notes(cluster)
-    write_junit(options.junit, "run", lambda: [case_of(spec.name, report, replay, time.monotonic() - started, notes)])
+    case = case_of(spec.name, report, replay, time.monotonic() - started, notes)
+    write_junit(options.junit, "run", lambda: [case], summary_of(report))
     has_crashed = result.crash is not None and not result.crash.is_of_plugin
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]

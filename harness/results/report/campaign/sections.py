@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Outcome, Status
+from fencepost.checkers.core.claims import OF_COMMITTED_DATA, Checks, Claim, ClaimKind, Status
 from fencepost.checkers.policy.causes import REASONS, reason_words
 from fencepost.checkers.suite.registry import RULES, find_rule
 from fencepost.harness.results.analysis.fault_roles import ROLES
@@ -16,17 +16,22 @@ from fencepost.harness.results.report.campaign.seed_grid import ReportLink, seed
 from fencepost.harness.results.report.campaign.summary import CampaignSummary, FailureGroup, Overview
 from fencepost.harness.results.report.page import page
 from fencepost.harness.results.terminal import guarantees, totals
+from fencepost.harness.results.terminal.summary import Guarantee, Summary
 from fencepost.harness.results.violations.reported import ReportedViolation
-from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.plurals import count
 
+#: The four invariants, each with its claims and its statement.
 _INVARIANTS = {
-    ClaimKind.SINGLE_CONTROLLER: "At most one controller acts in each epoch.",
-    ClaimKind.EPOCH_FENCING: "A request with a stale epoch is refused.",
-    ClaimKind.COMMITTED_OFFSETS: "An acknowledged offset commit survives a failover.",
-    ClaimKind.ACKNOWLEDGED_RECORDS: "So does a record that was acknowledged with acks=all.",
-    ClaimKind.METADATA_CONSISTENCY: "All nodes get the same state from the same metadata.",
+    "single controller": ((ClaimKind.SINGLE_CONTROLLER,), "At most one controller acts in each epoch."),
+    "epoch fencing": ((ClaimKind.EPOCH_FENCING,), "A request with a stale epoch is refused."),
+    "no lost commit or record": (
+        OF_COMMITTED_DATA,
+        "An acknowledged offset commit survives a failover. So does a record that was acknowledged with acks=all.",
+    ),
+    "metadata consistency": ((ClaimKind.METADATA_CONSISTENCY,), "All nodes get the same state from the same metadata."),
 }
+#: A card with several claims has the first of these statuses that one of them has.
+_STATUSES = ("violated", "unknown", "not checked", "lost by design", "not tried", "held")
 #: So many seeds are listed for each cause. The grid has the others.
 _MOST_SEEDS = 24
 
@@ -102,41 +107,36 @@ def _violation(violation: ReportedViolation, overview: Overview) -> dict[str, An
 
 def _guarantees(claims: Sequence[Claim]) -> dict[str, Any]:
     """Return the claims in three lists: those about the user's program, the four invariants, and the others."""
-    has_faults = guarantees.faults_in(claims) > 0
-    remaining = {claim.id: claim for claim in claims if claim.kind.is_guarantee}
+    summary = Summary(claims)
+    remaining = {one.claim.id: one for one in summary.guarantees() if one.claim is not None}
     invariants = []
-    for kind, statement in _INVARIANTS.items():
-        claim = remaining.pop(Claim(kind).id, None)
-        absent = {"title": kind.words, "status": "not checked", "evidence": "this campaign has no result for it"}
-        invariants.append({**(absent if claim is None else _claim(claim, has_faults)), "statement": statement})
-    status, evidence = guarantees.linearizability(claims)
-    others = [{"title": guarantees.LINEARIZABILITY, "status": status, "evidence": evidence}]
-    others += [_claim(claim, has_faults) for claim in remaining.values() if not guarantees.is_of_program(claim)]
+    for title, (kinds, statement) in _INVARIANTS.items():
+        absent = [Guarantee(None, kind.words, "not checked", "this campaign has no result for it") for kind in kinds]
+        parts = [remaining.pop(Claim(kind).id, none) for kind, none in zip(kinds, absent, strict=True)]
+        invariants.append({**_card(title, parts), "statement": statement})
+    of_program = [one for one in remaining.values() if one.claim and guarantees.is_of_program(one.claim)]
+    others = [summary.linearizability, *(one for one in remaining.values() if one not in of_program)]
     return {
-        "program": [_claim(claim, has_faults) for claim in remaining.values() if guarantees.is_of_program(claim)],
+        "program": [_card(one.title, [one]) for one in of_program],
         "invariants": invariants,
-        "others": others,
+        "others": [_card(one.title, [one]) for one in others],
     }
 
 
-def _claim(claim: Claim, has_faults: bool) -> dict[str, str]:
-    """Return a claim's status with its evidence. A claim that nothing could have broken is not called held."""
-    if claim.status == Status.VIOLATED:
-        broken = joined(
-            dict.fromkeys([*(rule for rule, checks in claim.rules.items() if checks.violated), *claim.refuted_by])
-        )
-        status, evidence = "violated", count(claim.violations, "violation") + (f" of {broken}" if broken else "")
-    elif claim.status == Status.OPEN:
-        status, evidence = "unknown", "; ".join(gap.message for gap in claim.gaps) or "nothing was compared"
-    elif claim.outcome in (Outcome.LOST_BY_DESIGN, Outcome.NOT_CHECKED):
-        status, evidence = claim.outcome.words, guarantees.claim_words(claim, has_faults)
-    elif (why := guarantees.why_untried(claim, has_faults)) is not None:
-        return {"title": claim.title, "status": "not tried", "evidence": why}
-    else:
-        status, evidence = "held", guarantees.claim_words(claim, has_faults)
-    rules = sum(checks.compared > 0 for checks in claim.rules.values())
-    checked = f"Checked by {count(rules, 'rule')}" if rules else ""
-    return {"title": claim.title, "status": status, "evidence": evidence, "checked": checked}
+def _card(title: str, parts: Sequence[Guarantee]) -> dict[str, Any]:
+    """Return a card with the terminal's line for each of these guarantees."""
+    status = min((one.status for one in parts), key=_STATUSES.index)
+    lines = [one.line(verbose=True) for one in parts]
+    if len(parts) > 1:
+        lines = [f"{one.title}: {line}" for one, line in zip(parts, lines, strict=True)]
+    claims = [one.claim for one in parts if one.claim is not None]
+    rules = {rule for claim in claims for rule, checks in claim.rules.items() if checks.compared}
+    return {
+        "title": title,
+        "status": status,
+        "evidence": [line.removeprefix(f"{status}: ") for line in lines],
+        "checked": f"Checked by {count(len(rules), 'rule')}" if rules and status != "not tried" else "",
+    }
 
 
 def _fault_table(faults: Mapping[str, Mapping[str, int]]) -> dict[str, Any]:

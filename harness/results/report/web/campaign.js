@@ -80,7 +80,7 @@ function claimCards(claims) {
       element("h3", {}, capital(claim.title)),
       element("strong", {}, `${STATUS_MARKS[claim.status] || "○"} ${claim.status}`),
       claim.statement ? note(claim.statement) : null,
-      element("p", {}, capital(claim.evidence)),
+      ...claim.evidence.map(line => element("p", {}, capital(line))),
       claim.checked ? note(claim.checked) : null,
     );
   return element("div", {class: "claims"}, ...claims.map(card));

@@ -52,7 +52,7 @@ def test_only_an_invariant_that_could_have_broken_has_held(
         ClaimKind.EPOCH_FENCING, rules={"EpochFencing": checks}, counts=Counter({Count.CHALLENGES: challenges})
     )
     data = data_of(page_of(tmp_path, claims=[claim.to_json()]))
-    assert [card["status"] for card in data["invariants"]] == ["not checked", status, *["not checked"] * 3]
+    assert [card["status"] for card in data["invariants"]] == ["not checked", status, *["not checked"] * 2]
     assert ("held" in str(data["invariants"])) == (status == "held")
     assert ("epoch fencing" in str(data["untried"])) == (status == "not tried")
     assert "outside-the-core" not in str(data)
@@ -70,7 +70,8 @@ def test_the_campaign_page_has_a_card_for_linearizability(tmp_path: Path) -> Non
     counts = Counter({Count.LINEARIZED_OPERATIONS: 12, Count.LINEARIZED_KEYS: 3})
     claim = Claim(ClaimKind.METADATA_CONSISTENCY, confirmed=5, counts=counts)
     (card,) = data_of(page_of(tmp_path, claims=[claim.to_json()]))["others"]
-    assert card == {"title": "linearizability", "status": "held", "evidence": "held for 12 operations on 3 keys"}
+    assert (card["title"], card["status"]) == ("linearizability", "held")
+    assert card["evidence"] == ["held for 12 operations on 3 keys"]
 
 
 def test_every_fencing_check_of_the_model_has_a_sentence() -> None:

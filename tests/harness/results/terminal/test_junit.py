@@ -33,7 +33,7 @@ def read(path: Path | str) -> tuple[list[str], dict[str, tuple[str, str]]]:
         case.attrib["name"]: next(
             ((child.tag, child.text or "") for child in case if child.tag != "system-out"), ("passed", "")
         )
-        for case in suite
+        for case in suite.iter("testcase")
     }
 
 
@@ -149,7 +149,7 @@ def test_a_case_has_its_duration_and_its_notes(tmp_path: Path) -> None:
     report = RunReport("valid", losses_by_design=[ReportedLoss("", "", "wiped-disk", "")], checkers=checkers)
     write_junit(tmp_path / "junit.xml", "run", lambda: [case_of("one", report, "", 1.5)])
     assert ElementTree.parse(tmp_path / "junit.xml").findtext(".//testcase/system-out") == (
-        "note: poll never succeeded\nnote: 1 loss by design: wiped-disk"
+        "note: poll never succeeded\nnote: by design: 1 finding because a voter lost its disk"
     )
     assert (tmp_path / "junit.xml").read_text().count('time="1.500"') == 2
 
