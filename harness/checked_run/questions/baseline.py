@@ -23,8 +23,9 @@ def ask_for_baseline(run: CheckedExecution, trials: Trials) -> Trial | None:
         answers = run.header.different_answers or {}
         answered = {method.partition(".")[0] for method, number in answers.items() if number}
         # A change without a different answer has made a difference only if the history is another one without it.
+        # That includes one that ends early, because another change cannot run without this one.
         others = {name: trials.of(without_changes(run.spec, [name])) for name in names if name not in answered}
-        run.header.history_changed_by = [name for name, other in others.items() if other.differs and not other.crash]
+        run.header.history_changed_by = [name for name, other in others.items() if other.differs]
     return baseline
 
 

@@ -196,3 +196,19 @@ def test_a_recognised_flaw_covers_its_rule_on_no_other_object() -> None:
     name_flaws(result)
     assert result.flaws_by_subject[other.rule, other.key] == ()
     assert acceptance_of(result, [late]) is None
+
+
+@pytest.mark.slow
+def test_a_change_that_another_needs_has_made_a_difference() -> None:
+    result = run_with(
+        """class Gives(Partition):
+ def __init__(self, *arguments):
+  self._given = True
+  super().__init__(*arguments)
+class Needs(Partition):
+ def on_isr_committed(self):
+  assert self._given
+  self.observe_derived_state()
+  super().on_isr_committed()"""
+    )
+    assert (result.verdict, result.header.history_changed_by) == ("valid", ["Gives", "Needs"])
