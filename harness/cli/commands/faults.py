@@ -114,6 +114,7 @@ def _targets() -> list[dict[str, Any]]:
         "name": "FAULT",
         "function": "NAME",
         "rack": "NAME",
+        "group": "NAME",
         "transactional_id": "ID",
     }
     return [
