@@ -86,6 +86,18 @@ def _truncates_committed_records(history: WrittenHistory) -> None:
     history.observe("raft-truncate", 2, {"end_offset": 1, "old_end_offset": 2, "high_watermark": 2}, leader_epoch=2)
 
 
+def _commits_an_earlier_epoch(history: WrittenHistory) -> None:
+    history.append(1, 1, (0, 1, "a"))
+    history.state(1, "leader", 2)
+    history.append(2, 2, (0, 1, "a"))
+    history.high_watermark(1, 1, 2, "leader")
+
+
+def _removes_a_follower_in_sync(history: PartitionHistory) -> None:
+    value = {"isr": [1, 2], "maximal_isr": [1, 2, 3], "removed": [[3, 0]], "max_lag_us": 1_000_000}
+    history.about("isr-proposed", 1, value, leader_epoch=1, partition_epoch=1)
+
+
 def _fetches_what_is_not_committed(history: PartitionHistory) -> None:
     value = {"topic_id": "o", "log_start_offset": 0, "end_offset": 40, "high_watermark": 31}
     history.observe("log-opened", 1, OFFSETS, value)
@@ -111,6 +123,8 @@ STAYING = {
     "VoteOncePerEpoch": quorum_history(_votes_twice),
     "MonotonicEpoch": quorum_history(_falls_back),
     "NoTruncationBelowHighWatermark": quorum_history(_truncates_committed_records),
+    "CommittedThroughOwnEpoch": quorum_history(_commits_an_earlier_epoch),
+    "OnlyLaggingReplicasLeave": replica_history(_removes_a_follower_in_sync),
     "SnapshotDurable": quorum_history(
         lambda history: history.observe(
             "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint"
