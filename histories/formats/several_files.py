@@ -5,6 +5,7 @@ in each operation. Equal times overlap, and a process keeps its name across file
 of their file.
 """
 
+from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -44,7 +45,9 @@ class JoinedFiles:
         self._times: set[int] = set()
 
     def begin(self, lines: Lines) -> None:
-        """Prepare for a file, before its reader starts."""
+        """Prepare for a file, before its reader starts. Raises HistoryError if it is empty."""
+        if not lines.start().removeprefix(BOM_UTF8).strip():
+            raise lines.error("the file is empty; leave it out if its client did nothing, or else record it again", 1)
         lines.first_index = self._count
         self._reading.time_unit_ns = None
 

@@ -117,6 +117,14 @@ def test_each_argument_must_be_another_file(fencepost: Command, arguments: list[
     assert (code, words in err) == (254, True), err
 
 
+@pytest.mark.parametrize("text", ["", " \n"])
+@pytest.mark.parametrize("options", [[], ["--format=jsonl"]])
+def test_an_empty_file_must_be_left_out(fencepost: Command, text: str, options: list[str]) -> None:
+    Path("empty.json").write_text(text)
+    code, _, err = fencepost("check", *written(WRITES), "empty.json", "--model=register", *options)
+    assert (code, "empty.json line 1: the file is empty; leave it out" in err, len(err.splitlines())) == (254, True, 1)
+
+
 def test_an_empty_list_is_no_history() -> None:
     with pytest.raises(InputError, match="at least one file"):
         check_history([], "kv")
