@@ -1,42 +1,131 @@
 """Finds out since when each log has been read to its end, so that a record which no poll returned is missing.
 
-A *consumer* of a log is a process whose latest `assign` or `subscribe` names it, or whose polls have named it since. It
-has *caught up* if its last operation is a successful poll whose result is recorded, and has nothing for that log. A
-poll with records proves nothing, because more may follow. Neither does one in the middle of a test: a broker may
-answer with nothing while it has records. So a process that goes on, or crashes, has not caught up.
+A process is a *consumer* of a log from the `assign`, `subscribe` or poll that names it, until it crashes or gets other
+logs. It has *caught up* if its last poll in that time succeeded, has a recorded result with nothing for that log, and
+saw no rebalance of it.
+
+A broker may answer with nothing while it has records, so a poll in the middle of a test proves nothing. If a process
+went on after its last poll, that poll therefore counts only if no other consumer was still reading later.
 
 A group gives each log to one of its subscribers, and the history need not show to which. So all of them must have
-caught up, unless the last poll of one names the log.
+caught up, except those that left before the send.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
+from typing import Any, NamedTuple
 
-from fencepost.checkers.anomalies.logs.operations import SUBSCRIBE, LogOperation
-from fencepost.histories.event import OK
+from fencepost.checkers.anomalies.logs.operations import CRASH, SUBSCRIBE, LogOperation
+from fencepost.histories.event import FAIL, OK
 from fencepost.histories.pairing import Call
 
 
+class _Consumer(NamedTuple):
+    """How a process ended as a consumer of one log.
+
+    polled: when its last poll began; None if it never polled.
+    is_at_end: that poll has shown the end of the log, if the process had the log then.
+    is_revoked: the group had taken the log from it.
+    went_on: that poll is not the last operation of the process.
+    left: when it stopped being a consumer; None if it never did.
+    """
+
+    process: Any
+    is_subscribed: bool
+    polled: int | None = None
+    is_at_end: bool = False
+    is_revoked: bool = False
+    went_on: bool = False
+    left: int | None = None
+
+
 class _Process:
-    """The last operation of a process, and the logs that it consumes then."""
+    """Follows the assignments and polls of one process.
 
-    def __init__(self, operations: Sequence[LogOperation], is_last: bool) -> None:
-        self.last = operations[-1] if is_last else None
-        self.logs: set[str] = set()
-        self.is_subscribed = False
-        places = reversed(range(len(operations)))
-        start = next((at for at in places if operations[at].assigned is not None and operations[at].type == OK), 0)
-        for operation in operations[start:]:
-            if operation.assigned is None:
-                self.logs.update(operation.polls)
-            else:
+    last_number: that of its last operation of any kind.
+    implied: the logs that it consumes without an assignment.
+    """
+
+    def __init__(self, name: Any, last_number: int, implied: Collection[str]) -> None:
+        self._name = name
+        self._last_number = last_number
+        self._implied = implied
+        self._logs = set(implied)
+        self._revoked: set[str] = set()
+        self._is_subscribed = False
+        self._poll: LogOperation | None = None
+        self._consumers: dict[tuple[str, bool], _Consumer] = {}
+
+    def consumers(self, steps: Iterable[LogOperation | Call]) -> Iterator[tuple[str, _Consumer]]:
+        """Yield each log that it has consumed, and how that ended. `steps` are its operations and crashes, in order."""
+        for step in steps:
+            if isinstance(step, Call):
+                self._leave(step.call)
+                self._logs = set(self._implied)
+            elif step.assigned is not None:
+                self._leave(step.call)
                 # After an indeterminate assignment, it has either the old logs or the new ones.
-                self.logs = set(operation.assigned) if operation.type == OK else self.logs & set(operation.assigned)
-                self.is_subscribed = operation.f == SUBSCRIBE
+                self._logs = set(step.assigned) if step.type == OK else self._logs & set(step.assigned)
+                self._is_subscribed = step.f == SUBSCRIBE
+            else:
+                self._revoked.difference_update(step.rebalanced)
+                self._revoked.update(step.revoked)
+                if step.has_poll:
+                    self._logs.update(step.polls)
+                    self._poll = step
+        self._leave(None)
+        return ((key, consumer) for (key, _), consumer in self._consumers.items())
 
-    def caught_up(self, key: str) -> int | None:
-        """Return when the poll began with which it has caught up with one of its logs, or None."""
-        return self.last.call if self.last is not None and self.last.ends_empty(key) else None
+    def _leave(self, moment: int | None) -> None:
+        poll, self._poll = self._poll, None
+        for key in sorted(self._logs):
+            role = key, self._is_subscribed
+            consumer = self._consumers.get(role) or _Consumer(self._name, self._is_subscribed)
+            if poll is not None:
+                consumer = consumer._replace(
+                    polled=poll.call,
+                    is_at_end=poll.ends_empty(key) and key not in poll.rebalanced,
+                    is_revoked=self._is_subscribed and key in self._revoked,
+                    went_on=poll.number != self._last_number,
+                )
+            self._consumers[role] = consumer._replace(left=moment)
+
+
+class _Ending:
+    """What the consumers of one log show about its end."""
+
+    def __init__(self, consumers: Sequence[_Consumer]) -> None:
+        reading = {one.polled: one for one in consumers if one.polled is not None and not one.is_at_end}
+        read_at = max(reading, default=None)
+        self._last_reader = None if read_at is None else reading[read_at]
+        #: When the last poll began with which an assigned consumer, or a subscriber, has caught up.
+        self._caught_up: dict[bool, int] = {}
+        #: The subscribers that may hold back records which were sent between two moments; None is no limit.
+        self._members: list[tuple[int | None, int | None, _Consumer]] = []
+        for one in consumers:
+            began = one.polled if one.is_at_end else None
+            if began is not None and one.went_on and read_at is not None and began < read_at:
+                began = None
+            if began is not None and not one.is_revoked:
+                self._caught_up[one.is_subscribed] = max(began, self._caught_up.get(one.is_subscribed, began))
+            if one.is_subscribed:
+                self._members.append((began, one.left, one))
+
+    def follows(self, moment: int) -> bool:
+        return self._has_caught_up(False, moment) or (self._has_caught_up(True, moment) and not self._member(moment))
+
+    def obstacle(self, moment: int) -> _Consumer | None:
+        return self._member(moment) or self._last_reader
+
+    def _has_caught_up(self, is_subscribed: bool, moment: int) -> bool:
+        return is_subscribed in self._caught_up and moment <= self._caught_up[is_subscribed]
+
+    def _member(self, moment: int) -> _Consumer | None:
+        """Return a subscriber that was in the group after this moment, and has not caught up since."""
+        for began, left, member in self._members:
+            if (began is None or began < moment) and (left is None or moment <= left):
+                return member
+        return None
 
 
 class FinalPolls:
@@ -58,14 +147,17 @@ class FinalPolls:
         self._calls = calls
         self._keys = keys
         self._is_stated = is_stated
-        self._began: dict[str, int | None] = {}
 
     def follow(self, key: str, moment: int) -> bool:
         """Whether a poll that began at this moment or later has shown the end of a log."""
-        if key not in self._began:
-            self._began[key] = self._latest_poll if self._is_stated else max(self._caught_up(key), default=None)
-        began = self._began[key]
-        return began is not None and moment <= began
+        if self._is_stated:
+            return self._latest_poll is not None and moment <= self._latest_poll
+        return key in self._endings and self._endings[key].follows(moment)
+
+    def obstacle(self, key: str, moment: int) -> str | None:
+        """Name a consumer that has not caught up with a log since this moment; None if none is in the way."""
+        consumer = self._endings[key].obstacle(moment) if not self._is_stated and key in self._endings else None
+        return None if consumer is None else f"process {consumer.process}"
 
     @cached_property
     def _latest_poll(self) -> int | None:
@@ -73,30 +165,20 @@ class FinalPolls:
         return max((poll.call for poll in last_polls.values() if poll.type == OK), default=None)
 
     @cached_property
-    def _consumers(self) -> dict[str, list[_Process]]:
-        by_process: dict[object, list[LogOperation]] = {}
+    def _endings(self) -> dict[str, _Ending]:
+        numbered: dict[object, dict[int, LogOperation | Call]] = {}
         for operation in self._operations:
-            by_process.setdefault(operation.process, []).append(operation)
+            numbered.setdefault(operation.process, {})[operation.number] = operation
+        last_numbers = {}
+        for call in self._calls:
+            last_numbers[call.process] = call.index
+            if call.f.lower() == CRASH and call.type != FAIL:
+                numbered.setdefault(call.process, {}).setdefault(call.index, call)
         # A system with a single log needs no assignments.
         is_implied = len(self._keys) == 1 and all(operation.assigned is None for operation in self._operations)
-        last_calls = {call.process: call.index for call in self._calls}
-        consumers: dict[str, list[_Process]] = {}
-        for name, operations in by_process.items():
-            process = _Process(operations, is_last=last_calls[name] == operations[-1].number)
-            for key in self._keys if is_implied else sorted(process.logs):
-                consumers.setdefault(key, []).append(process)
-        return consumers
-
-    def _caught_up(self, key: str) -> Iterator[int]:
-        """Yield the start of each poll that shows the end of a log."""
-        of_group = []
-        for process in self._consumers.get(key, ()):
-            began = process.caught_up(key)
-            if process.is_subscribed and not (process.last is not None and key in process.last.polls):
-                of_group.append(began)
-            elif began is not None:
-                yield began
-            elif process.is_subscribed:
-                of_group.append(None)
-        if of_group and None not in of_group:
-            yield min(began for began in of_group if began is not None)
+        consumers: dict[str, list[_Consumer]] = {}
+        for name, steps in numbered.items():
+            process = _Process(name, last_numbers[name], self._keys if is_implied else ())
+            for key, consumer in process.consumers(steps[number] for number in sorted(steps)):
+                consumers.setdefault(key, []).append(consumer)
+        return {key: _Ending(of_log) for key, of_log in consumers.items()}

@@ -26,6 +26,7 @@ from fencepost.histories.event import FAIL, OK
 from fencepost.histories.pairing import Call
 from fencepost.histories.text.notation import literal
 
+CRASH = "crash"
 SUBSCRIBE = "subscribe"
 _ASSIGNMENTS = ("assign", SUBSCRIBE)
 _SPELLINGS = {"send": ("produce", "publish"), "poll": ("consume", "fetch", "receive")}
@@ -33,7 +34,7 @@ _PARTS = Functions("a log", _SPELLINGS)
 FUNCTIONS = Functions(
     "a log",
     {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
-    harmless=("crash", "debug-topic-partitions", "flush"),
+    harmless=(CRASH, "debug-topic-partitions", "flush"),
     parts=_PARTS,
 )
 
@@ -60,6 +61,7 @@ class LogOperation(NamedTuple):
     sends, polls: the records by key, in the order in which they were sent or returned.
     assigned: the keys of an `assign` or `subscribe`; None for other operations.
     rebalanced: the keys whose assignment changed while it ran (Jepsen's rebalance log).
+    revoked: those of them that the process did not get back.
     rewinds: whether an assignment seeks to the beginning, which resets every position.
     has_poll: whether it polled, with or without records.
     answer: what its last poll returned, as the history has it; None if that is not recorded.
@@ -75,6 +77,7 @@ class LogOperation(NamedTuple):
     polls: dict[str, list[Record]]
     assigned: tuple[str, ...] | None = None
     rebalanced: tuple[str, ...] = ()
+    revoked: tuple[str, ...] = ()
     rewinds: bool = False
     has_poll: bool = False
     answer: Mapping[Any, Any] | None = None
@@ -158,6 +161,7 @@ def _transaction(call: Call) -> LogOperation:
                 completed += [record for record in records if record.value not in values]
     if call.f == "send" and call.type != FAIL and not sends and not has_poll:
         raise wrong_shape(call, 'have a value such as [["send", key, value]]', value)
+    is_assigned = dict(_rebalanced(call.extra_ok.get("rebalance-log")))
     return LogOperation(
         number=call.index,
         process=call.process,
@@ -168,10 +172,12 @@ def _transaction(call: Call) -> LogOperation:
         sends=sends,
         polls=polls,
         assigned=None,
-        rebalanced=tuple(_rebalanced(call.extra_ok.get("rebalance-log"))),
+        rebalanced=tuple(is_assigned),
+        revoked=tuple([key for key in is_assigned if not is_assigned[key]]) if is_assigned else (),
         rewinds=False,
         has_poll=has_poll or (call.f == "poll" and not sends),
-        answer=answer,
+        # What an invocation has in the place of the result is no answer.
+        answer=answer if isinstance(call.result, list | tuple | dict) else None,
     )
 
 
@@ -223,15 +229,15 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
     return sends, polls, has_poll, answer
 
 
-def _rebalanced(log: Any) -> Iterator[str]:
-    """Yield the keys of a rebalance log, which is a list of objects that each have a list of `keys`."""
+def _rebalanced(log: Any) -> Iterator[tuple[str, bool]]:
+    """Yield each key of a rebalance log, a list of objects with a `type` and `keys`, and whether it was assigned."""
     if not isinstance(log, list):
         return
     for rebalance in log:
         keys = rebalance.get("keys") if isinstance(rebalance, dict) else None
         if isinstance(keys, list):
             for key in keys:
-                yield str(hashable(key))
+                yield str(hashable(key)), rebalance.get("type") == "assigned"
 
 
 def _polled(record: Any) -> Record:

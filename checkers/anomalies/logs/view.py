@@ -111,6 +111,7 @@ class LogView:
             operations, calls, sorted({*self.writers, *self.polled}), contract.has_final_polls
         )
         self._furthest: dict[str, tuple[int, object]] = {}
+        self._last_polled_sends: dict[str, dict[object, int]] = {}
 
     def took_effect(self, operation: LogOperation) -> bool:
         """Whether the operation's sends must have committed."""
@@ -153,13 +154,38 @@ class LogView:
 
         That is so if a consumer of its log has passed it, or has caught up after the send.
         """
-        committed = operation.ret
-        if committed is None:
-            committed = operation.call
-            # An indeterminate transaction may have been open until the poll that shows its commit.
-            if not self.contract.has_final_polls and (seen := self.first_polled(operation)):
-                committed = max(committed, self.polled[seen[0]][seen[1].value].call)
-        return self._final_polls.follow(key, committed) or self.is_passed(key, record.value)
+        return (
+            self._final_polls.follow(key, self._committed(operation))
+            or self.is_passed(key, record.value)
+            or self._is_overtaken(operation, key, record)
+        )
+
+    def obstacle(self, operation: LogOperation, key: str) -> str | None:
+        """Name a consumer that would have to catch up for an operation's records of a log to be due."""
+        return self._final_polls.obstacle(key, self._committed(operation))
+
+    def _committed(self, operation: LogOperation) -> int:
+        if operation.ret is not None:
+            return operation.ret
+        # An indeterminate transaction may have been open until the poll that shows its commit.
+        if not self.contract.has_final_polls and (seen := self.first_polled(operation)):
+            return max(operation.call, self.polled[seen[0]][seen[1].value].call)
+        return operation.call
+
+    def _is_overtaken(self, operation: LogOperation, key: str, record: Record) -> bool:
+        """Whether an acknowledged record has no offset, and a poll returned one that its process sent later.
+
+        The sends of other processes prove nothing: with acks=0, they may reach the log first.
+        """
+        if operation.type != OK or key not in self.logs or record.value in self.logs[key].positions:
+            return False
+        if key not in self._last_polled_sends:
+            writers = self.writers[key]
+            sends = [
+                writers[one] for one in self.polled.get(key, {}) if one in writers and not self.is_resent(key, one)
+            ]
+            self._last_polled_sends[key] = dict(sorted(((one.process, one.number) for one in sends), key=itemgetter(1)))
+        return operation.number < self._last_polled_sends[key].get(operation.process, -1)
 
     def _index(self, operation: LogOperation) -> None:
         for key, records in operation.sends.items():

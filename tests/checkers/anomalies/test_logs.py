@@ -526,9 +526,19 @@ def without_result(history: LogHistory, process: int) -> LogHistory:
     return history
 
 
-def crashed(history: LogHistory, process: int) -> LogHistory:
-    history.run(process, "crash", None, None, "info")
+def crashed(history: LogHistory, process: int, type_: str = "info") -> LogHistory:
+    history.run(process, "crash", None, None, type_)
     return history
+
+
+def with_placeholder(history: LogHistory, process: int) -> LogHistory:
+    history.run(process, "poll", [["poll", {}]], None)
+    return history
+
+
+def rebalanced(history: LogHistory, *types: str) -> LogHistory:
+    log: dict[str, Any] = {"rebalance-log": [{"type": type_, "keys": ["y"]} for type_ in types]}
+    return history.assign(2, "y", f="subscribe").poll(2, {}, **log)
 
 
 def subscribed(history: LogHistory) -> LogHistory:
@@ -542,14 +552,34 @@ _ENDINGS = {
     "last-of-two-polls": (lambda history: history.assign(2, "y").poll(2, {"x": [(0, "a")]}, {}), "invalid"),
     "passed": (lambda history: history.send(1, y=[(1, "c")]).poll(2, {"y": [(1, "c")]}), "invalid"),
     "whole-group": (lambda history: subscribed(history).poll(2, {}).poll(3, {}), "invalid"),
-    "owner-in-group": (lambda history: subscribed(history).poll(2, {"y": []}), "invalid"),
+    "idle-member": (lambda history: subscribed(history).poll(2, {"y": []}), "unknown"),
+    "member-crashed-after-the-send": (lambda history: crashed(subscribed(history), 3).poll(2, {}), "unknown"),
+    "revoked": (lambda history: rebalanced(history, "revoked"), "unknown"),
+    "revoked-earlier": (lambda history: rebalanced(history, "revoked").poll(2, {}), "unknown"),
+    "just-given-back": (lambda history: rebalanced(history, "revoked", "assigned"), "unknown"),
+    "given-back": (lambda history: rebalanced(history, "revoked", "assigned").poll(2, {}), "invalid"),
     "part-of-group": (lambda history: subscribed(history).poll(2, {}), "unknown"),
     "another-log": (lambda history: history.poll(0, {"x": []}), "unknown"),
     "unassigned": (lambda history: history.poll(2, {}), "unknown"),
-    "reassigned": (lambda history: history.assign(2, "y").poll(2, {}).assign(2, "x").poll(2, {}), "unknown"),
+    "reassigned": (lambda history: history.assign(2, "y").poll(2, {}).assign(2, "x").poll(2, {}), "invalid"),
+    "reassigned-unread": (lambda history: history.assign(2, "y").assign(2, "x").poll(2, {}), "unknown"),
+    "then-unassigned": (lambda history: history.assign(2, "y").poll(2, {}).assign(2), "invalid"),
+    "then-a-send": (lambda history: history.assign(2, "y").poll(2, {}).send(2, type_="fail", x=["c"]), "invalid"),
+    "then-a-crash": (lambda history: crashed(history.assign(2, "y").poll(2, {}), 2), "invalid"),
+    "mid-test": (
+        lambda history: without_result(crashed(history.assign(2, "y").poll(2, {}), 2).assign(3, "y"), 3),
+        "unknown",
+    ),
+    "another-reads-on": (
+        lambda history: without_result(history.assign(2, "y").poll(2, {}).assign(3, "y"), 3),
+        "invalid",
+    ),
+    "placeholder": (lambda history: with_placeholder(history.assign(2, "y"), 2), "unknown"),
     "maybe-assigned": (lambda history: history.assign(2, "y", type_="info").poll(2, {}), "unknown"),
     "no-result": (lambda history: without_result(history.assign(2, "y").poll(2, {}), 2), "unknown"),
-    "crash": (lambda history: crashed(history.assign(2, "y").poll(2, {}), 2), "unknown"),
+    "crash": (lambda history: crashed(history.assign(2, "y"), 2).poll(2, {}), "unknown"),
+    "acknowledged-crash": (lambda history: crashed(history.assign(2, "y"), 2, "ok").poll(2, {}), "unknown"),
+    "failed-crash": (lambda history: crashed(history.assign(2, "y"), 2, "fail").poll(2, {}), "invalid"),
     "failed": (lambda history: history.assign(2, "y").poll(2, {}, type_="fail"), "unknown"),
 }
 
@@ -572,6 +602,23 @@ class TestDueRecords:
         history = LogHistory().assign(1, "x").send(0, x=[(0, "a"), (1, "b")]).poll(1, {"x": [(0, "a")]})
         assert analyse(history.calls()).verdict == "unknown"
         assert analyse(history.poll(1, {}).calls()).verdict == "invalid"
+
+    def test_a_member_that_crashed_before_the_send_is_not_in_the_way(self) -> None:
+        history = crashed(subscribed(LogHistory()), 3).send(0, y=[(0, "a"), (1, "b")]).poll(2, {"y": [(0, "a")]})
+        assert analyse(history.poll(2, {}).calls()).kinds == ["unseen"]
+
+    @pytest.mark.parametrize("ending", ["idle-member", "member-crashed-after-the-send", "mid-test"])
+    def test_the_report_names_the_process_that_is_in_the_way(self, ending: str) -> None:
+        assert "process 3 has neither" in analyse(_ENDINGS[ending][0](unread()).calls()).words()
+
+    @pytest.mark.parametrize(("order", "sender", "verdict"), [(1, 0, "invalid"), (1, 2, "unknown"), (-1, 0, "unknown")])
+    def test_a_later_send_of_its_process_passes_a_record_without_an_offset(
+        self, order: int, sender: int, verdict: str
+    ) -> None:
+        history = LogHistory()
+        for process, record in [(0, (None, "a")), (sender, (1, "b"))][::order]:
+            history.send(process, x=[record])
+        assert analyse(history.poll(1, {"x": [(1, "b")]}).calls()).verdict == verdict
 
     def test_the_poll_must_begin_after_the_send(self) -> None:
         history = LogHistory().assign(1, "x", "y").send(0, x=[(0, "a")]).poll(1, {"x": [(0, "a")]}).poll(1, {})
