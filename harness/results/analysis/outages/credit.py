@@ -24,8 +24,11 @@ def can_have_caused(timeline: Timeline, parts: Sequence[ev.Injected], change: Ro
     own = max(_reach(timeline, part, change) for part in parts)
     if own is not _Reach.NEAR:
         return own is _Reach.DIRECT
-    # A failover may be complete only after a short fault has ended.
-    since_us = parts[0].time_us
+    # A failover may be complete only after a short fault has ended, or begin when the node's session has expired.
+    # That is noticed periodically, so within one and a half sessions.
+    timing, is_zk = timeline.header.timing, timeline.header.mode == "zk"
+    session_us = timing.get("zookeeper_session_timeout_us" if is_zk else "broker_session_timeout_us", 0)
+    since_us = min(parts[0].time_us, change.time_us - session_us * 3 // 2)
     others = (one for one in timeline.faults if one.index < change.event and one not in parts)
     active = (one for one in others if (end_us := timeline.fault_end_us(one)) is None or end_us >= since_us)
     return all(_reach(timeline, other, change) is not _Reach.DIRECT for other in active)

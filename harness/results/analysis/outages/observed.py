@@ -47,21 +47,23 @@ def usual_wait_us(header: Header) -> int:
 
 
 def stalls(timeline: Timeline, events: Sequence[Event]) -> Iterator[Stall]:
-    """Yield the stalls of each service that has worked before.
+    """Yield the stalls of each service. Its wait for the first success counts only from the first fault.
 
     A stall lasts from the first operation that failed or waited to the last, unless another succeeded in between.
     """
     usual_us = usual_wait_us(timeline.header)
+    first_fault_us = next((fault.time_us for fault in timeline.faults), None)
     for key, attempts in _attempts(timeline, events).items():
-        stall, served_us = None, None
+        stall, expected_us = None, first_fault_us
         for invocation, completion in attempts:
             is_served = completion.type == OK
-            if served_us is not None and (not is_served or completion.time_us - invocation.time_us > usual_us):
-                stall = stall or Stall(key, max(invocation.time_us, served_us), invocation, completion)
+            has_waited = not is_served or completion.time_us - invocation.time_us > usual_us
+            if has_waited and expected_us is not None and completion.time_us >= expected_us:
+                stall = stall or Stall(key, max(invocation.time_us, expected_us), invocation, completion)
                 stall.last = completion
             if is_served:
                 yield from [stall] if stall else []
-                stall, served_us = None, completion.time_us
+                stall, expected_us = None, completion.time_us
         yield from [stall] if stall else []
 
 

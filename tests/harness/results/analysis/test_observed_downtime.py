@@ -27,6 +27,7 @@ def finished(*lines: str) -> Execution:
     ("line", "seen"),
     [
         ("full-queue broker 1 at 2s for 3s", [("orders-0", "full-queue", 3)]),
+        ("full-queue broker 1 at 900ms for 3s", [("orders-0", "full-queue", 3)]),  # before the first write
         ("full-queue broker 1 at 2s for 100ms", []),  # no longer than a write may take anyway
         ("pause client 0 at 2s for 3s", []),
         ("kill broker 3 at 2s for 3s", []),  # the ISR explains that wait
@@ -44,3 +45,9 @@ def test_an_election_is_credited_to_the_fault_on_the_controller(other: str) -> N
     effects = fault_effects(execution.header, execution.recorder.events, 6_000_000)
     assert ["new controller" in effect.words() for effect in effects] == [False, True]
     assert ["broker 2 left" in effect.words() for effect in effects] == ["broker" in other, False]
+
+
+def test_a_session_that_expires_after_a_short_fault_is_not_credited_to_the_next() -> None:
+    execution = finished("kill broker 3 at 2s for 100ms", "clock-skew a standby by 1ms at 2.5s for 2s")
+    effects = fault_effects(execution.header, execution.recorder.events, 6_000_000)
+    assert ["broker 3 left" in effect.words() for effect in effects] == [True, False]
