@@ -18,7 +18,7 @@ from fencepost.model.procedures.hosts import Hosts
 from fencepost.model.procedures.migration_steps import stage_of
 from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.requests import Requests
-from fencepost.model.procedures.settings import ROLES
+from fencepost.model.procedures.settings import MIGRATION, ROLES
 from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, Step
 from fencepost.model.procedures.upgrades import UPDATE_FEATURE
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
@@ -303,7 +303,19 @@ class Operator:
             is_met = all(is_up(cluster, node_id) for node_id in node_ids) and are_isrs_complete(cluster)
         else:
             is_met = self.health.holds(condition, node_ids)
-        return None if is_met else _UNMET[condition]
+        if is_met:
+            return None
+        return _UNMET[condition] + (self._without_migration() if condition is Condition.DUAL_WRITES else "")
+
+    def _without_migration(self) -> str:
+        """Name the nodes that the quorum waits for because of their files (KIP-866)."""
+        lacking = [
+            str(node_id)
+            for node_id, node in self.hosts.nodes.items()
+            if (node.settings.is_controller or (node.settings.is_broker and not node.settings[ROLES]))
+            and not node.settings.is_migrating
+        ]
+        return f", because {MIGRATION} is not true on node {', '.join(lacking)}" if lacking else ""
 
     # --- Kafka's tools ------------------------------------------------------------------------------------------------
 

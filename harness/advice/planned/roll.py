@@ -203,7 +203,8 @@ class Roll:
         restart = Step(
             Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
         )
-        if not before[name].is_ephemeral and not folder_change(self._today[name], self._planned[name]).empties_disk:
+        is_ephemeral = before[name].is_ephemeral or after[name].is_ephemeral
+        if not is_ephemeral and not folder_change(self._today[name], self._planned[name]).empties_disk:
             return [restart]
         return [replace(restart, action=Action.FORMAT), Step(Action.START, restart.nodes)]
 

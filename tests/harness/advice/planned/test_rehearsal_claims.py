@@ -223,3 +223,8 @@ def test_an_overlay_that_only_one_side_shows_to_be_the_charts_is_read_on_both(mi
     change = change_of(chart(3), chart(3))
     assert len(change.roll.ids) == 5
     assert "stop" not in [step.action for step in change.steps.values()]
+
+
+def test_a_pod_that_gives_up_its_volume_loses_its_disk() -> None:
+    planned = [text.replace("persistent-claim", "ephemeral") for text in strimzi(version="4.2.0")]
+    assert next(iter(change_of(strimzi(version="4.1.1"), planned).steps.values())).action == "format"

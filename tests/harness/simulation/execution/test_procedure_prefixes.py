@@ -66,3 +66,4 @@ def test_a_step_that_the_run_ends_in_names_its_obstacle(tmp_path: Path) -> None:
     assert result.verdict == "unknown"
     assert "the run ended before step 2 of 2 was done; " in (reason := result.evidence.reasons[0])
     assert "the quorum does not take over from ZooKeeper" in reason
+    assert "zookeeper.metadata.migration.enable is not true on node 1, 2, 3" in reason
