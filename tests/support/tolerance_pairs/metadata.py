@@ -188,6 +188,17 @@ def cache_of_a_failed_broker(is_wrong):
     return with_final_cache(history, {})
 
 
+@pair(causes.NODE_MISSING, MATCHES)
+def half_migrated_cache_of_a_failed_broker(is_wrong):
+    """It lists a broker that the quorum does not know. Outside: another broker has failed."""
+    history = with_topic(mode="migration", zookeepers=[201], observations=list(OBSERVATIONS))
+    history.observe("migration-state", 1, {"state": "BECOME_CONTROLLER"}, leader_epoch=1)
+    history.fault("heal", {"outside": [12 if is_wrong else 11]})
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": {"broker/13": -1}}, at_us=9 * SECOND)
+    history.fault("quiet-end", {"nodes": {}}, at_us=9 * SECOND)
+    return checked(history.header, history.recorder.events, "broker-caches")
+
+
 @pair(causes.MAJORITY_LOST, MATCHES)
 def cache_without_an_ensemble(is_wrong):
     """Outside: a majority of the ZooKeeper servers is left."""
