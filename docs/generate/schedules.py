@@ -28,7 +28,8 @@ A *schedule* lists the faults to inject in a run. For an introduction, see
 - With `every`, `for` is the length of one occurrence, by default half the interval. Each occurrence chooses its nodes
   and draws its times again. Procedures, applications and stepwise tests have no fixed end, so they need `N times`.
 - The cluster is up after 2 s, or with Kafka's or your files' timeouts after 20 s. With files and no `--profile`, a
-  given duration shortens that to its first quarter, but not below 2 s. `restart` is a `shutdown` of that length, and
+  given duration shortens that to its first quarter or 5 s, and down to 2 s if the lines need that to fit.
+  `restart` is a `shutdown` of that length, and
   `rolling-restart` takes half as much again per node.
 - A line that reaches fewer nodes than it names makes the run UNKNOWN.
 

@@ -46,7 +46,9 @@ class ClusterSettings:
         hit: set[str | None] = set()
         for fault in faults:
             hit.add("controllers" if fault.kind == "controller-exception" else None)
-            for _, target in targets_of(fault):
+            hit.add(fault.others if fault.whole else None)
+            for field, target in targets_of(fault):
+                hit.update(QUORUMS["migration"] if (field, target["role"]) == ("target", "server") else ())
                 hit.add(next((name for name in QUORUMS["migration"] if name[:-1] in target["role"]), None))
                 # An id that the small cluster has keeps its meaning.
                 if target.get("id") in Shape(controllers=QUORUM).controller_ids()[1:]:

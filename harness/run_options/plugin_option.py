@@ -39,7 +39,7 @@ def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
     if options.has_own_cluster and options.profile is None and schedule.has_lines:
         # The file's duration, which decides when a line begins, is known only now.
         own_us = None if schedule.is_example else own_duration_us(schedule.data, schedule.source)
-        return read(ready_with_files(options.duration or own_us))
+        return read(ready_with_files(spec, options.duration or own_us, lambda ready: read(ready).of_lines))
     return schedule
 
 

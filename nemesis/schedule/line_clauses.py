@@ -80,6 +80,8 @@ def split_kind(line: str, own: Container[str] = ()) -> tuple[Clauses, list[str]]
 def split_line(line: str, own: Container[str]) -> Clauses:
     """Split a line. own: the names of the plugins' faults and targets. Raises InputError."""
     clauses, words = split_kind(line, own)
+    if split := re.search(r"\b[0-9]+(?:m [0-9]+s|h [0-9]+m)\b", " ".join(words)):
+        raise InputError(f"`{split[0]}` is two times; write a time with one unit, such as 90s")
     for tree in parse(" ".join(words), start_of(clauses.kind)).children:
         assert not isinstance(tree, str)
         _take(clauses, tree)

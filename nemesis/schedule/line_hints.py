@@ -4,12 +4,12 @@ The corrections are only shown, and never run.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from difflib import get_close_matches
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import read_duration
-from fencepost.histories.text.suggestions import nearest
 from fencepost.nemesis.core.aliases import KIND_ALIASES, KIND_SYNONYMS, VERBS
 from fencepost.nemesis.core.fields import OTHERS
 from fencepost.nemesis.core.spellings import short_time
@@ -19,6 +19,8 @@ from fencepost.nemesis.schedule.line_clauses import split_kind
 
 _TIME = r"[0-9]{1,9}(?:\.[0-9]{1,6})?(?:us|ms|s|m|h)\b"
 _WORDS = (*ROLES, *OTHERS, *SHARES, "from", "every", "between", "for")
+#: Two swapped letters leave a word of four so much like itself.
+_MIN_LIKENESS = 0.75
 #: Nothing follows that could be a name.
 _LAST = r"(?= (?:at|for|every|by|from|to|and) |$)"
 #: Other ways to say something, each with the grammar's.
@@ -26,7 +28,7 @@ _SPELLINGS = {
     rf"\bfor ({_TIME})(?:-| to )({_TIME})": r"for \1..\2",
     r"\b(\S+-[0-9]+)(?:'s)? (leader|followers?)\b": r"\2 \1",
     r"(?:all )?controllers (?:except|but) (?:the )?active(?:.controller)?": "standby-controllers",
-    r"(?<=[0-9]) (?=(broker|controller) [0-9])": " and ",
+    r"^((?:kill|pause|shutdown|restart) .*?[0-9]) (?=(?:broker|controller) [0-9])": r"\1 and ",
     r"\bby 0\.([0-9])(?= |$)": r"by \g<1>0%",
     r" ?-> ?": " to ",
     r"^(?:split|partition) (?:the )?(?:cluster |network )?in(?:to)? (?:two )?(?:half|halves|two)": "halves",
@@ -61,7 +63,7 @@ def corrections(line: str) -> Iterator[str]:
     words = meant.split()
     for place, word in enumerate(words):
         if place and word not in _WORDS and word[-1].isalpha():
-            yield from (" ".join([*words[:place], other, *words[place + 1 :]]) for other in nearest(word, _WORDS)[:1])
+            yield from (" ".join([*words[:place], other, *words[place + 1 :]]) for other in _respelt(word, _WORDS))
 
 
 def likeliest_kind(line: str) -> str:
@@ -74,13 +76,20 @@ def likeliest_kind(line: str) -> str:
 def _with_known_kind(line: str) -> str | None:
     """Return the line with a kind at its start: its own, one that stands later in it, or one that is misspelt."""
     first, *rest = words = line.split()
-    similar = [] if first in KIND_ALIASES else nearest(first, [*KINDS, *VERBS, *KIND_SYNONYMS])[:1]
+    similar = [] if first in KIND_ALIASES else _respelt(first, [*KINDS, *VERBS, *KIND_SYNONYMS])
     moved = [[word, *words[:place], *words[place + 1 :]] for place, word in enumerate(words)]
     for candidate in map(" ".join, (*moved, *([kind, *rest] for kind in similar))):
         with suppress(InputError):
             split_kind(candidate)
             return candidate
     return None
+
+
+def _respelt(word: str, known: Iterable[str]) -> list[str]:
+    """Return the known word that this is a slip of the keyboard for, if any. "unpause" is none for "pause"."""
+    typed = word.lower().replace("_", "-")
+    alike = [one for one in known if one[0] == typed[0] and abs(len(one) - len(typed)) <= 1]
+    return get_close_matches(typed, alike, n=1, cutoff=_MIN_LIKENESS) if typed.replace("-", "").isalpha() else []
 
 
 def _with_other_times(line: str) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from hypothesis import currently_in_test_context, note
@@ -103,8 +104,9 @@ def _for_written_faults(settings: ClusterSettings, faults: Faults, where: str) -
     """Read the faults, and give the written ones the timeouts, the quorum and the time that the command line would."""
     spec, is_fixed = settings.spec, "duration" in settings.given
     has_files = spec.profile == SHORTENED
-    ready = ready_with_files(spec.duration_us if is_fixed else None) if has_files else ready_at(spec.profile)
-    schedule = read_faults(faults, spec, where, ready)
+    read, given_us = partial(read_faults, faults, spec, where), spec.duration_us if is_fixed else None
+    ready = ready_with_files(spec, given_us, lambda at: read(at).of_lines) if has_files else ready_at(spec.profile)
+    schedule = read(ready)
     if not schedule.written:
         return settings, schedule
     if has_files:

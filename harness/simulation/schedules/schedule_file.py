@@ -92,6 +92,11 @@ class GivenSchedule(NamedTuple):
         return any(self.written.values())
 
     @property
+    def of_lines(self) -> list[Fault]:
+        """The faults that the user has written as lines."""
+        return [self.faults[position] for position, line in self.written.items() if line]
+
+    @property
     def notes(self) -> list[str]:
         """A sentence for each field that is accepted, and has no effect."""
         is_own = isinstance(self.data, dict) and not is_spec(self.data) and "target" not in self.data

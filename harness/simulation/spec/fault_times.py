@@ -1,6 +1,6 @@
 """When a written fault without a time begins on the simulated cluster, and how long the run must be for each."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.harness.simulation.spec.schedule_checks import topology_of
@@ -11,13 +11,16 @@ from fencepost.histories.text.durations import duration, read_duration
 from fencepost.model.configuration.effective import AS_CONFIGURED, KAFKA_TIMEOUTS
 from fencepost.nemesis.core.events import FAULT_ENDED
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.spellings import UNTIL_HEALED, short_time
+from fencepost.nemesis.core.spellings import UNTIL_HEALED
 from fencepost.nemesis.core.targets import members, wanted_count
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.line_fields import SLOW_START
 from fencepost.nemesis.schedule.validation import most_with_role
 
 _QUICK_START = "2s"
+#: With Kafka's timeouts, the first partitions have leaders after 3 to 5 s.
+_EARLIEST_WITH_FILES = "5s"
+_SECOND_US = 1_000_000
 
 
 def ready_at(profile: str | None) -> str:
@@ -25,11 +28,20 @@ def ready_at(profile: str | None) -> str:
     return SLOW_START if profile in ("kafka-defaults", KAFKA_TIMEOUTS, AS_CONFIGURED) else _QUICK_START
 
 
-def ready_with_files(duration_us: int | None) -> str:
-    """Return the same for a cluster from the user's files. In a short run, it gets a quarter of the given duration."""
+def ready_with_files(spec: RunSpec, duration_us: int | None, lines_with: Callable[[str], Sequence[Fault]]) -> str:
+    """Return the same for a cluster from the user's files, which a given duration may leave less time to start.
+
+    lines_with: reads the lines with such a time. It is as much earlier as they need to fit.
+    """
     if duration_us is None:
         return SLOW_START
-    return short_time(min(read_duration(SLOW_START), max(read_duration(_QUICK_START), duration_us // 4)))
+    wanted_us = min(read_duration(SLOW_START), max(read_duration(_EARLIEST_WITH_FILES), duration_us // 4))
+    for seconds in range(wanted_us // _SECOND_US, read_duration(_QUICK_START) // _SECOND_US, -1):
+        faults = lines_with(f"{seconds}s")
+        spans = (_span_us(fault, faults, spec, "--fault") for fault in faults)
+        if all(begin_us < duration_us and end_us <= duration_us for begin_us, end_us in spans):
+            return f"{seconds}s"
+    return _QUICK_START
 
 
 def long_enough(spec: RunSpec, written: Mapping[int, str | None], is_fixed: bool, where: str) -> RunSpec:
@@ -42,10 +54,7 @@ def long_enough(spec: RunSpec, written: Mapping[int, str | None], is_fixed: bool
     ready_us, needed_us = read_duration(ready_at(spec.profile)), 0
     for position, line in written.items():
         fault = spec.schedule[position]
-        begin_us = _begin_us(fault, spec.schedule)
-        if fault.every_us:
-            begin_us += ((fault.repeats or 2) - 1) * fault.longest_us("every_us")
-        end_us = begin_us + length_us(fault, spec, where)
+        begin_us, end_us = _span_us(fault, spec.schedule, spec, where)
         fits = begin_us < spec.duration_us and end_us <= spec.duration_us
         if line is None and (fits or is_fixed):
             continue
@@ -65,6 +74,14 @@ def long_enough(spec: RunSpec, written: Mapping[int, str | None], is_fixed: bool
         open_us = max(3 * ready_us, 2 * fault.longest_us("period_us"))
         needed_us = max(needed_us, end_us + (ready_us if end_us > begin_us else open_us))
     return spec if is_fixed or needed_us <= spec.duration_us else replace(spec, duration_us=needed_us)
+
+
+def _span_us(fault: Fault, others: Sequence[Fault], spec: RunSpec, where: str) -> tuple[int, int]:
+    """Return the latest times at which a fault's last occurrence begins and ends."""
+    begin_us = _begin_us(fault, others)
+    if fault.every_us:
+        begin_us += ((fault.repeats or 2) - 1) * fault.longest_us("every_us")
+    return begin_us, begin_us + length_us(fault, spec, where)
 
 
 def _begin_us(fault: Fault, others: Sequence[Fault]) -> int:

@@ -148,7 +148,9 @@ FILE = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a
 FILE += "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n"
 
 
-@pytest.mark.parametrize(("duration_us", "at_s"), [(None, 20), (40_000_000, 10), (5_000_000, 2)])
+@pytest.mark.parametrize(
+    ("duration_us", "at_s"), [(None, 20), (40_000_000, 10), (8_000_000, 5), (5_000_000, 3), (4_000_000, 2)]
+)
 def test_written_faults_get_the_timeouts_of_the_files(duration_us: int | None, at_s: int, tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text(FILE)
     options = {"cluster_file": (tmp_path / "server.properties",), "duration": duration_us}
@@ -169,6 +171,8 @@ def test_written_faults_get_the_timeouts_of_the_files(duration_us: int | None, a
     [
         ("pause the controller for 1s", (), 3),
         ("kill controller 102 for 1s", (), 3),
+        ("rolling-restart controllers", (), 3),
+        ("kill a minority of servers for 1s", (), 3),
         ("kill broker 1 for 1s", (), 1),
         ("pause the controller for 1s", ("controllers",), 1),
     ],

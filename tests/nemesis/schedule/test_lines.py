@@ -99,7 +99,7 @@ def test_a_users_name_is_no_word_of_the_grammar() -> None:
 @pytest.mark.parametrize(
     ("line", "hint"),
     [
-        ("paws broker 2 for 3s", "pause broker 2 for 3s"),
+        ("puase broker 2 for 3s", "pause broker 2 for 3s"),
         ("kill brokr 2", "kill broker 2"),
         ("kill leader", "kill leader orders-0"),
         ("pause broker 2 5s", "pause broker 2 for 5s"),
@@ -179,3 +179,16 @@ def test_repetitions_are_complete_and_have_an_end() -> None:
         times_s("pause broker every 5s", None)
     with pytest.raises(InputError, match="at most 1000"):
         times_s("pause broker every 1ms", 30_000_000)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("kill inactive-controller", "kill non-leader orders-0", "unpause broker 1", "resume broker 1"),
+        *("start broker 1", "kill broker 1,for 2s", "kill broker1s", "partition broker 1 broker 2"),
+        "delay broker 1 for 1m 30s",
+    ],
+)
+def test_a_line_with_another_meaning_is_only_called_an_example(line: str) -> None:
+    with pytest.raises(InputError, match="an example is"):
+        typed_fault(line)
