@@ -221,7 +221,7 @@ def test_typed_faults() -> None:
         "kind": "slow",
         "at": "0s",
         "duration": "2s",
-        "target": "broker 1",
+        "target": {"role": "node", "id": 1, "type": "broker"},
         "others": "brokers",
         "latency": "80ms",
     }
