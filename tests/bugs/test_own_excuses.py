@@ -220,6 +220,17 @@ def test_a_change_may_decide_to_remove_a_follower(source, tmp_path):
     assert "OnlyLaggingReplicasLeave" not in messages(result)
 
 
+def test_a_change_that_only_reorders_the_isr_excuses_no_removal(tmp_path):
+    _, mistake, spec = CASES["follower is dropped early"]
+    source = "class Mine(Partition):\n def isr_without(self, lagging): return super().isr_without(lagging)[::-1]"
+    spec = with_plugin(spec, source, tmp_path)
+    assert "OnlyLaggingReplicasLeave" not in messages(run(spec))
+    with mistake.applied():
+        result = run(spec)
+    assert any(one.f == "change-decided" for one in result.events)
+    assert "OnlyLaggingReplicasLeave" in messages(result)
+
+
 def test_a_change_may_choose_another_leader_than_the_preferred_one(tmp_path):
     source = (
         ELECTS
@@ -262,3 +273,103 @@ def test_a_poll_may_wait_for_a_busy_member():
     late = [one for one in result.events if one.f == "poll" and one.type != "invoke" and one.time_us > 15_000_000]
     assert [one.error for one in late].count("TIMED_OUT") > 10
     assert result.verdict == "valid", messages(result)
+
+
+_GROUPS = "broker.groups.coordinator:GroupCoordinator"
+_JOIN = f"{_GROUPS}.handle_join_group", "messages.JoinGroupResponse"
+_BEAT = f"{_GROUPS}.handle_consumer_group_heartbeat", "ConsumerGroupHeartbeatResponse"
+_INIT = "broker.transactions.coordinator:TransactionCoordinator.handle_init_producer_id", "InitProducerIdResponse"
+CONSUMER_POLL = {**POLL, "protocol": "consumer"}
+SHARE_POLL = {"f": "share-poll", "group": "queue", "topics": ["orders"], "answers": ["accept"]}
+PIPE = {"f": "txn", "key": "pipe", "output": "orders", "group": "billing", "topics": ["orders"], "asked": False}
+
+
+def repeating(operation: dict[str, Any], *before: list[dict], properties: dict[str, str] | None = None) -> RunSpec:
+    """Client 2 repeats an operation from 3 s on, until long after the recovery period."""
+    steps = at(1000, WRITE, times=5), *before, at(3000, operation, 2, times=50, every_ms=500)
+    return spec_of(3, ["pause broker 3 at 2s for 10ms"], *steps, properties=properties or {})
+
+
+def refuses(handler: tuple[str, str], error: str) -> Edit:
+    method, response = handler
+    return Edit(method, "", f"if self._node.now_us > 2_500_000: return reply.send({response}({error!r}))")
+
+
+LASTING = {
+    "full group": (refuses(_JOIN, "GROUP_MAX_SIZE_REACHED"), POLL),
+    "no common assignor": (refuses(_JOIN, "INCONSISTENT_GROUP_PROTOCOL"), POLL),
+    "session timeout": (refuses(_JOIN, "INVALID_SESSION_TIMEOUT"), POLL),
+    "fenced instance": (refuses(_JOIN, "FENCED_INSTANCE_ID"), {**POLL, "instance": "one"}),
+    "retried join": (refuses(_JOIN, "UNKNOWN_MEMBER_ID"), POLL),
+    "unreleased instance": (refuses(_BEAT, "UNRELEASED_INSTANCE_ID"), CONSUMER_POLL),
+    "transaction timeout": (refuses(_INIT, "INVALID_TRANSACTION_TIMEOUT"), INIT),
+    "stale member": (
+        Edit(
+            "broker.groups.transactional_offsets:TransactionalOffsets.commit_in_transaction",
+            "",
+            "return then('UNKNOWN_MEMBER_ID', *args)",
+        ),
+        {**PIPE, "steps": [["poll"], ["offsets"]]},
+    ),
+    "unanswered heartbeat": (returns("broker.share.membership:ShareMembership.handle_heartbeat", "None"), SHARE_POLL),
+}
+
+
+@pytest.mark.parametrize(("mistake", "operation"), LASTING.values(), ids=LASTING)
+def test_a_refusal_without_its_condition_may_not_last(mistake, operation):
+    assert not messages(run(repeating(operation)))
+    with mistake.applied():
+        assert "NoLastingFailure" in messages(run(repeating(operation)))
+
+
+def beside_another(
+    operation: dict[str, Any], first: dict[str, Any], properties: dict[str, str] | None = None
+) -> RunSpec:
+    return repeating(operation, at(1000, first, 1, times=56, every_ms=500), properties=properties)
+
+
+LEAVES = {**PIPE, "steps": [["poll"], ["lose-group", "leave"], ["offsets"]]}
+STATIC = {**CONSUMER_POLL, "instance": "one"}
+REFUSED = {"asked": False}
+JUSTIFIED = {
+    "member has left": ("UNKNOWN_MEMBER_ID", repeating(LEAVES)),
+    "member has left a consumer group": ("UNKNOWN_MEMBER_ID", repeating({**LEAVES, "protocol": "consumer"})),
+    "full group": (
+        "GROUP_MAX_SIZE_REACHED",
+        beside_another(CONSUMER_POLL | REFUSED, CONSUMER_POLL, {"group.consumer.max.size": "1"}),
+    ),
+    "full share group": (
+        "GROUP_MAX_SIZE_REACHED",
+        beside_another(SHARE_POLL, SHARE_POLL, {"group.share.max.size": "1"}),
+    ),
+    "no common assignor": (
+        "INCONSISTENT_GROUP_PROTOCOL",
+        beside_another({**POLL, **REFUSED, "assignor": "cooperative-sticky"}, {**POLL, "assignor": "range"}),
+    ),
+    "share group": ("INCONSISTENT_GROUP_PROTOCOL", beside_another({**POLL, **REFUSED, "group": "queue"}, SHARE_POLL)),
+    "unreleased instance": ("UNRELEASED_INSTANCE_ID", beside_another(STATIC | REFUSED, STATIC)),
+    "fenced instance": (
+        "FENCED_INSTANCE_ID",
+        beside_another({**POLL, "instance": "one"}, {**POLL, "instance": "one", "restart": "crash"}),
+    ),
+    "transaction timeout": ("INVALID_TRANSACTION_TIMEOUT", repeating({**INIT, "timeout_us": 1_000_000_000})),
+    "timeout of a transaction's producer": (
+        "INVALID_TRANSACTION_TIMEOUT",
+        repeating({**TXN, **REFUSED, "timeout_us": 1_000_000_000}),
+    ),
+}
+
+
+@pytest.mark.parametrize(("error", "spec"), JUSTIFIED.values(), ids=JUSTIFIED)
+def test_a_refusal_with_its_condition_may_last(error, spec):
+    result = run(spec)
+    assert any(one.error == error and one.type != "observe" and one.time_us > 22_000_000 for one in result.events)
+    assert "NoLastingFailure" not in messages(result)
+
+
+def test_a_session_timeout_outside_the_limits_may_be_refused_for_good():
+    join = "client.groups.rebalancing_member:RebalancingMember._join_request"
+    with Edit(join, "return request", "request.session_timeout_us = 1; return request").applied():
+        result = run(repeating(POLL | REFUSED))
+    assert [one.error for one in result.events if one.f == "poll"].count("INVALID_SESSION_TIMEOUT") > 40
+    assert "NoLastingFailure" not in messages(result)

@@ -27,6 +27,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.routing import EventRouter, Handler, handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.kafka.groups.rivals import CONFLICTS, has_rival
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -90,8 +91,6 @@ STALE = (
 #: Preferred elections move coordinators even in a healthy cluster. So these errors are ignored if a load ends later.
 #: The new coordinator gives the second until it has begun to load.
 LOADING = ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR")
-#: A new member shares no assignor with the others, or has the instance id of one.
-_CONFLICTS = ("INCONSISTENT_GROUP_PROTOCOL", "UNRELEASED_INSTANCE_ID")
 _NOT_A_MEMBER = ("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND")
 
 
@@ -224,7 +223,11 @@ class LateOperations(EventRouter):
         Generated requests know nothing of their object's state.
         """
         if isinstance(event, ev.Subscribe):
-            return event.error in _CONFLICTS and self._has_members(event.key) and self._has_rival(event)
+            return (
+                event.error in CONFLICTS
+                and self._has_members(event.key)
+                and has_rival(self._state.timeline, event.key, event)
+            )
         if isinstance(event, ev.CommitOffsets) and event.error in _NOT_A_MEMBER:
             # Only simulated members say that they are.
             members = self._state.timeline.earlier(NOW, ev.GroupHeartbeats, key=event.key)
@@ -239,41 +242,6 @@ class LateOperations(EventRouter):
             factor = max(1, *map(len, event.assignments))
             return any(len(usable.intersection(replicas)) < factor for replicas in event.assignments)
         return False
-
-    def _has_rival(self, refused: ev.Subscribe) -> bool:
-        """Whether a possible member has the instance id of a refused join, or the members share no assignor with it."""
-        timeline = self._state.timeline
-        responses = timeline.earlier(refused.index, ev.GroupResponse, key=refused.key)
-        refusal = next((response for response in responses if response.error == refused.error), None)
-        if refusal is None:
-            return True  # Real brokers do not report their requests.
-        requests = timeline.earlier(refusal.index, ev.GroupRequest, node=refusal.node, key=refused.key)
-        own = next(request for request in requests if request.request == refusal.request)
-        others = list(self._requests_of_members(refusal))
-        if refused.error == "UNRELEASED_INSTANCE_ID":
-            return any(request.instance == own.instance for request in others)
-        if own.protocols is None:
-            return True  # An earlier release did not record them.
-        return not set(own.protocols).intersection(*(request.protocols for request in others if request.protocols))
-
-    def _requests_of_members(self, refusal: ev.GroupResponse) -> Iterator[ev.GroupRequest]:
-        """Yield the group's earlier requests whose senders may still be members.
-
-        A request is left out if it was refused for a conflict with another member, or if its member has been removed.
-        """
-        timeline = self._state.timeline
-        removals = timeline.earlier(refusal.index, ev.GroupMemberRemoved, node=refusal.node, key=refusal.key)
-        # A load brings back the members that had been removed only in memory.
-        load = timeline.last(refusal.index, ev.CoordinatorLoaded, node=refusal.node)
-        gone = {removal.member for removal in removals if load is None or removal.index > load.index}
-        responses: dict[tuple[int, int], ev.GroupResponse] = {}
-        for event in timeline.earlier(refusal.index + 1, ev.GroupRequest, ev.GroupResponse, key=refusal.key):
-            if isinstance(event, ev.GroupResponse):
-                responses[event.node, event.request] = event
-            elif isinstance(event, ev.GroupRequest):
-                response = responses.pop((event.node, event.request), None)
-                if response is None or not (response.error in _CONFLICTS or (response.member or event.member) in gone):
-                    yield event
 
     def _has_members(self, group: str | None) -> bool:
         """Whether the group may have members."""

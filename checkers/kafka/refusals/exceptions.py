@@ -7,7 +7,8 @@ from collections.abc import Callable
 from types import UnionType
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.refusals import facts
+from fencepost.checkers.kafka.groups.rivals import CONFLICTS
+from fencepost.checkers.kafka.refusals import conditions, facts
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.settings import MIN_ISR
@@ -34,6 +35,11 @@ class Allowance(NamedTuple):
 
 def _is_of_membership(_: FailedRequest) -> bool:
     """The member is stale or has a rival. The rules of groups check each such response."""
+    return True
+
+
+def _is_unsupported(_: FailedRequest) -> bool:
+    """The member wants an assignor, a protocol or a group id that the coordinator does not support."""
     return True
 
 
@@ -77,8 +83,8 @@ def _may_lack_leader(request: FailedRequest) -> bool:
 
 def _may_wait_for_fetch(request: FailedRequest) -> bool:
     """The leader epoch is newer than `replica.fetch.wait.max.ms`. A follower first ends its pending fetch."""
-    if request.error == "DISCONNECTED" and _has_short_limit(request):
-        return False  # That is too soon for a client's request timeout.
+    if request.error == "DISCONNECTED" and not is_timeout(request):
+        return False
     since_us = request.known_until_us - request.header.timing.get("replica_fetch_wait_max_us", 0)
     return any(
         len({state and (state.topic_id, state.leader_epoch) for state in request.states(log, since_us)}) > 1
@@ -186,13 +192,13 @@ _UNAVAILABLE = (
 _OF_STALE_MEMBERS = (
     *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "FENCED_MEMBER_EPOCH"),
 )
-_OF_UNFIT_MEMBERS = (
-    *("FENCED_INSTANCE_ID", "UNRELEASED_INSTANCE_ID", "INCONSISTENT_GROUP_PROTOCOL", "GROUP_MAX_SIZE_REACHED"),
-    *("INVALID_SESSION_TIMEOUT", "UNSUPPORTED_ASSIGNOR", "UNSUPPORTED_VERSION", "INVALID_GROUP_ID"),
-)
+_OF_UNFIT_MEMBERS = (*CONFLICTS, "FENCED_INSTANCE_ID", "GROUP_MAX_SIZE_REACHED", "INVALID_SESSION_TIMEOUT")
+_UNSUPPORTED = ("UNSUPPORTED_ASSIGNOR", "UNSUPPORTED_VERSION", "INVALID_GROUP_ID")
+#: After these errors, a member joins again.
+RETRIED_JOINS = (*_OF_STALE_MEMBERS, *_MOVED, *_UNAVAILABLE)
 _OF_PRODUCERS = (
     *("ABORTED", "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE"),
-    *("OUT_OF_ORDER_SEQUENCE_NUMBER", "TRANSACTION_ABORTABLE", "RECORD_TOO_LARGE", "INVALID_TRANSACTION_TIMEOUT"),
+    *("OUT_OF_ORDER_SEQUENCE_NUMBER", "TRANSACTION_ABORTABLE", "RECORD_TOO_LARGE"),
 )
 _OF_LOCKS = ("INVALID_RECORD_STATE", "SHARE_SESSION_NOT_FOUND", "INVALID_SHARE_SESSION_EPOCH", "FENCED_STATE_EPOCH")
 _Member = ev.Subscribe | ev.Unsubscribe | ev.Poll | ev.SharePoll | ev.Txn
@@ -223,8 +229,20 @@ WITHOUT_FAULT = (
     Allowance(("TIMED_OUT", "NEVER_SENT"), _waits_for_clients, _Member | ev.InitTransactions),
     # The request needs the topic's id.
     Allowance(("NEVER_SENT",), facts.may_be_missing, ev.AlterShareOffsets, may_last=True),
-    Allowance(_OF_STALE_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets),
-    Allowance(_OF_UNFIT_MEMBERS, _is_of_membership, _Member | ev.CommitOffsets, may_last=True),
+    Allowance((*_OF_STALE_MEMBERS, *_OF_UNFIT_MEMBERS), _is_of_membership, _Member | ev.CommitOffsets),
+    Allowance(_OF_STALE_MEMBERS, conditions.has_stale_member, ev.Txn, may_last=True),
+    Allowance(CONFLICTS, conditions.may_have_rival, _Member, may_last=True),
+    Allowance(("FENCED_INSTANCE_ID",), conditions.has_shared_instance, _Member, may_last=True),
+    Allowance(("GROUP_MAX_SIZE_REACHED",), conditions.may_be_full, _Member, may_last=True),
+    Allowance(("INVALID_SESSION_TIMEOUT",), conditions.has_invalid_session_timeout, _Member, may_last=True),
+    Allowance(_UNSUPPORTED, _is_unsupported, _Member | ev.CommitOffsets, may_last=True),
+    Allowance(("INVALID_TRANSACTION_TIMEOUT",), _is_of_producer, ev.TransactionalOperation),
+    Allowance(
+        ("INVALID_TRANSACTION_TIMEOUT",),
+        conditions.has_invalid_transaction_timeout,
+        ev.TransactionalOperation,
+        may_last=True,
+    ),
     Allowance(_OF_PRODUCERS, _is_of_producer, ev.TransactionalOperation, may_last=True),
     Allowance(
         ("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *SILENCE),
@@ -247,6 +265,11 @@ WITHOUT_FAULT = (
     Allowance(_TIMEOUTS, _may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic, may_last=True),
     Allowance(("TIMED_OUT",), _may_wait_for_transaction, ev.OffsetFetch, may_last=True),
 )
+
+
+def is_timeout(request: FailedRequest) -> bool:
+    """Whether the client has waited in vain. A connection that ends too soon for a request timeout is a refusal."""
+    return request.error in SILENCE and not (request.error == "DISCONNECTED" and _has_short_limit(request))
 
 
 def is_excepted(request: FailedRequest, for_good: bool = False) -> bool:

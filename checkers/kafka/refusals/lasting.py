@@ -4,13 +4,15 @@
 
 *NoLastingFailure.* Only the late operations count (see EventuallyWriteAcked), and of those only the ones since the last
 success: that of the same client, or of any. An operation keeps failing if it has failed twice, and for longer than a
-group and its clients get to recover. For timeouts, that is the time which they have waited.
+group and its clients get to recover. For timeouts, that is the time which they have waited. A disconnection
+within 200 ms is no timeout.
 
 *NoLastingFailure.* These failures do not count:
 
 - an error that states a fact, or an exception of NoFalseRefusal that may last;
 - the timeout of a member whose group waits for another member, within the rebalance timeout;
-- the timeout of a member that waits for a JoinGroup which the faults have lost, or for a transaction's offsets.
+- the timeout of a member that waits for a JoinGroup which the faults have lost, or for a transaction's offsets. The
+  first does not apply while the coordinator refuses the group's joins, and the members retry them.
 
 *NoLastingFailure.* It is a loss by design if the operation needs a node that stays down.
 """
@@ -24,7 +26,7 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.groups.converged_group import GroupDeadlines
 from fencepost.checkers.kafka.recovery.remaining_faults import why_stuck
 from fencepost.checkers.kafka.recovery.services import has_own_rule
-from fencepost.checkers.kafka.refusals.exceptions import FACT_OF, SILENCE, is_excepted
+from fencepost.checkers.kafka.refusals.exceptions import FACT_OF, RETRIED_JOINS, SILENCE, is_excepted, is_timeout
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.policy.causes import NODE_MISSING, Cause
 from fencepost.checkers.state.shared import SharedState
@@ -78,7 +80,7 @@ class LastingFailures:
 
     def _is_lasting(self, failures: list[FailedRequest]) -> bool:
         waited_us = sum(one.completion.time_us - one.invocation.time_us for one in failures)
-        refusals_us = [one.completion.time_us for one in failures if one.error not in SILENCE] or [0]
+        refusals_us = [one.completion.time_us for one in failures if not is_timeout(one)] or [0]
         return len(failures) > 1 and max(waited_us, refusals_us[-1] - refusals_us[0]) > self._deadlines.reaction_us
 
     # --- causes -------------------------------------------------------------------------------------------------------
@@ -89,17 +91,19 @@ class LastingFailures:
         group, is_member = request.group, isinstance(request.invocation, ev.Unsubscribe | ev.Poll | ev.Txn)
         if group is None or not is_member or request.error not in SILENCE:
             return False
-        return self._waits_for_member(group, request.completion) or self._waits_for_offsets(group)
+        return self._waits_for_member(group, request) or self._waits_for_offsets(group)
 
-    def _waits_for_member(self, group: str, failure: ev.KafkaOperation) -> bool:
+    def _waits_for_member(self, group: str, poll: FailedRequest) -> bool:
         """Whether a rebalance of a classic group still lacks a member's request, and may wait for it."""
+        failure = poll.completion
         timeline, metadata, now = self._state.timeline, self._state.metadata, failure.index
         load = timeline.last(now, ev.CoordinatorLoaded, key=metadata.home(OFFSETS_TOPIC, group))
         held = self._state.exchanges.waiting(ev.GroupRequest, load and load.node, group)
         held = [request for request in held if request.api in ("join", "sync")]
         states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
         joining = [one for one in states if one.state == "joining" and one.protocol == "classic"]
-        if len(joining) > len(held) and any(self._may_be_lost(one, failure) for one in joining):
+        may_be_lost = len(joining) > len(held) and any(self._may_be_lost(one, failure) for one in joining)
+        if may_be_lost and not self._refuses_joins(group, poll.invocation):
             return True
         generation = timeline.last(now, ev.GroupGeneration, key=group)
         if not held or generation is None:
@@ -114,6 +118,15 @@ class LastingFailures:
         """Whether a join began before the servers had recovered, and its client's timeout has not passed."""
         late_us = self._state.faults.late_us or 0
         return join.time_us < late_us and failure.time_us - late_us <= self._deadlines.join_us
+
+    def _refuses_joins(self, group: str, since: ev.KafkaOperation) -> bool:
+        """Whether the group's latest join has arrived during an operation, and its member was told to try again."""
+        timeline = self._state.timeline
+        joins = [one for one in timeline.later(since.index, ev.GroupRequest, key=group) if one.api == "join"]
+        if not joins:
+            return False
+        responses = timeline.later(joins[-1].index, ev.GroupResponse, node=joins[-1].node, key=group)
+        return any(one.request == joins[-1].request and one.error in RETRIED_JOINS for one in responses)
 
     def _waits_for_offsets(self, group: str) -> bool:
         """Whether an open transaction can keep a member from fetching its offsets. NoHangingTransaction ends it."""

@@ -1,0 +1,82 @@
+"""The conditions under which a working coordinator refuses a member or a producer again and again.
+
+The docstring of each public function is its row in the reference.
+"""
+
+from typing import TypeVar
+
+from fencepost.checkers.kafka.groups.rivals import has_rival
+from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
+from fencepost.histories import vocabulary as ev
+
+_State = TypeVar("_State", ev.ShareGroupChanged, ev.ConsumerGroupChanged)
+
+
+def has_stale_member(request: FailedRequest) -> bool:
+    """It has sent offsets for a member, a generation or an epoch that the group no longer has."""
+    sent = request.state.timeline.later(request.invocation.index, ev.GroupRequest, key=request.group)
+    return any(_is_stale(request, commit) for commit in sent if commit.api == "txn-commit")
+
+
+def _is_stale(request: FailedRequest, commit: ev.GroupRequest) -> bool:
+    if not commit.member and commit.instance is None and commit.generation < 0:
+        return False  # A transaction may commit offsets without being a member.
+    timeline = request.state.timeline
+    group = timeline.last(request.completion.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=commit.key)
+    if isinstance(group, ev.ConsumerGroupChanged):
+        return commit.member not in group.members or group.members[commit.member]["epoch"] != commit.generation
+    if not isinstance(group, ev.GroupGeneration) or group.generation != commit.generation:
+        return True
+    removals = timeline.later(group.index, ev.GroupMemberRemoved, key=commit.key)
+    return commit.member not in group.members.keys() - {removal.member for removal in removals}
+
+
+def may_be_full(request: FailedRequest) -> bool:
+    """The group has had as many members as its type allows, at some time since the operation began."""
+    if isinstance(request.invocation, ev.SharePoll):
+        name, sizes = "group.share.max.size", [len(one.topics) for one in _states(request, ev.ShareGroupChanged)]
+    else:
+        name, sizes = "group.consumer.max.size", [len(one.members) for one in _states(request, ev.ConsumerGroupChanged)]
+    return max(sizes, default=0) >= int(request.header.properties.get(name, 0))
+
+
+def _states(request: FailedRequest, kind: type[_State]) -> list[_State]:
+    """Return the states that the group has had during the operation."""
+    states = request.state.timeline.all(kind, key=request.group)
+    earlier = sum(state.index < request.invocation.index for state in states)
+    return list(states[max(0, earlier - 1) :])
+
+
+def may_have_rival(request: FailedRequest) -> bool:
+    """Another member has its instance id, the members share no assignor with it, or the group is a share group."""
+    timeline = request.state.timeline
+    is_share_group = bool(timeline.all(ev.ShareGroupChanged, key=request.group))
+    return is_share_group or has_rival(timeline, request.group, request.completion)
+
+
+def has_shared_instance(request: FailedRequest) -> bool:
+    """Two members of the group have had the same instance id."""
+    requests = request.state.timeline.all(ev.GroupRequest, key=request.group)
+    static = {(one.instance, one.member) for one in requests if one.instance and one.member}
+    return len(static) > len({instance for instance, _ in static})
+
+
+def has_invalid_session_timeout(request: FailedRequest) -> bool:
+    """A member of the group has asked for a session timeout outside the broker's limits."""
+    low_us, high_us = (_limit_us(request, f"group.{end}.session.timeout.ms") for end in ("min", "max"))
+    asked_us = (one.session_timeout_us for one in request.state.timeline.all(ev.GroupRequest, key=request.group))
+    return low_us is None or high_us is None or any(not low_us <= us <= high_us for us in asked_us if us is not None)
+
+
+def has_invalid_transaction_timeout(request: FailedRequest) -> bool:
+    """Its producer's timeout is not positive, or exceeds `transaction.max.timeout.ms`."""
+    asked, limit_us = request.invocation, _limit_us(request, "transaction.max.timeout.ms")
+    starts = request.state.timeline.all(ev.InitTransactions, key=request.key)
+    own = (one for one in starts if isinstance(asked, ev.TransactionalOperation) and one.producer == asked.producer)
+    return limit_us is None or any(not 0 < one.timeout_us <= limit_us for one in own)
+
+
+def _limit_us(request: FailedRequest, name: str) -> int | None:
+    """Return a property of the brokers that is in milliseconds, or None if the header lacks it."""
+    value = request.header.properties.get(name)
+    return round(float(value) * 1000) if value else None
