@@ -3,6 +3,8 @@
 A rule accepts only a decision that the history has (`change-decided`). That a plugin is loaded allows nothing.
 """
 
+import re
+from collections.abc import Collection
 from itertools import takewhile
 
 from fencepost.checkers.state.event_index import EventIndex
@@ -20,12 +22,20 @@ def has_chosen(events: EventIndex, key: str, leader: int, after: int, before: in
     return any(one.decision == "choose_leader" and one.answer == str(leader) for one in decisions)
 
 
-def has_removed(events: EventIndex, proposal: ev.IsrProposed, members: int) -> bool:
-    """Whether a change has just decided to remove so many members that Kafka would have kept in the ISR."""
+def not_decided(events: EventIndex, proposal: ev.IsrProposed, members: Collection[int]) -> list[int]:
+    """Return those of these members whose removal from the ISR no change has just decided."""
     earlier = events.earlier(proposal.index, ev.ChangeDecided, node=proposal.node, key=proposal.key)
     decisions = list(takewhile(lambda one: one.time_us == proposal.time_us, earlier))
+    dropped = [_brokers(one.kafka) - _brokers(one.answer) for one in decisions if one.decision == "isr_without"]
+    others = [member for member in members if not any(member in brokers for brokers in dropped)]
+    # These decisions do not name their follower.
     lagging = sum(one.decision == "is_lagging" and one.answer == str(True) for one in decisions)
-    return lagging >= members or any(one.decision == "isr_without" for one in decisions)
+    return others if len(others) > lagging else []
+
+
+def _brokers(answer: str) -> set[int]:
+    """Return the ids in a recorded answer, such as "[1, 2]"."""
+    return set(map(int, re.findall(r"\d+", answer)))
 
 
 def public_instead(header: Header, decision: str) -> str:

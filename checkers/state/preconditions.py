@@ -1,6 +1,6 @@
 """The preconditions without which a request explains neither a change of a partition, nor the loss that follows."""
 
-from fencepost.checkers.state.change_decisions import has_removed
+from fencepost.checkers.state.change_decisions import not_decided
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.lost_brokers import LostBrokers
 from fencepost.checkers.state.metadata_view import Election, MetadataView
@@ -37,7 +37,7 @@ class Preconditions:
             for member, behind_us in proposal.removed
             if behind_us is not None and behind_us <= proposal.max_lag_us
         }
-        return {} if in_sync and has_removed(self._events, proposal, len(in_sync)) else in_sync
+        return in_sync and {member: in_sync[member] for member in not_decided(self._events, proposal, in_sync)}
 
     def wrong_removal(self, key: str, topic_id: str, before: int) -> tuple[int, ev.IsrProposed] | None:
         """Return a member that is out of the ISR at that event only because of such a proposal, and the proposal."""
