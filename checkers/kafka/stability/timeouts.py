@@ -101,7 +101,7 @@ class Timeouts(BaseChecker):
         key: str | None = None,
         ahead_us: int = 0,
     ) -> None:
-        """ahead_us: what the node's clock has gained since it took that role."""
+        """Check that a node has waited long enough. ahead_us: what its clock has gained since it took that role."""
         began = self.state.timeline.last(event.index, role, node=event.node, key=key)
         self.compared(EARLY)
         if began is not None and (waited_us := event.time_us - began.time_us + ahead_us) < timeout_us:

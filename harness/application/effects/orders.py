@@ -18,8 +18,10 @@ _NO_INPUT = -1
 
 def order_of(traces: Traces, source: str) -> dict[str, list[int]]:
     """Return the order of the records that consumers have fetched from a topic. Requests have none."""
+    if source == REQUESTS:
+        return {}
     order: dict[str, list[int]] = {}
-    for record in () if source == REQUESTS else traces.new.get(Kind.TOPIC.place(source), ()):
+    for record in traces.new.get(Kind.TOPIC.place(source), ()):
         if partition := traces.partition_of(record):
             order.setdefault(partition, []).append(min(traces.owners(record), default=_NO_INPUT))
     return order

@@ -327,9 +327,9 @@ def add_verdict(
     violations, verdict = lowest_first(report.violations), report.verdict
     broken = f"  {rules_words(violations)}" if violations else ""
     claims, summary = report.claims or (), summary_of(report)
-    shown = f": {summary.size}{summary.losses}{guarantees.unchecked_words(claims)}" * (
-        verdict == "valid" and bool(claims)
-    )
+    shown = ""
+    if verdict == "valid" and claims:
+        shown = f": {summary.size}{summary.losses}{guarantees.unchecked_words(claims)}"
     if any(claim.counts[Count.ENDS_WITHOUT_CONTROLLER] for claim in claims):
         shown += "; the run ended without a controller"
     changed = changed_words(report.plugins, report.kafka_code) + waived_words(claims)

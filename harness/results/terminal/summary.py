@@ -113,7 +113,8 @@ class Summary:
         else:
             status = "not tried" if guarantees.why_untried(claim, has_faults) else "held"
         words = guarantees.claim_words(claim, has_faults, self._in_pytest, self.is_of_simulation)
-        return Guarantee(claim, claim.title, status, words, guarantees.details_of(claim) * self.is_of_simulation)
+        details = guarantees.details_of(claim) if self.is_of_simulation else ""
+        return Guarantee(claim, claim.title, status, words, details)
 
     def by_design(self, verbose: bool = False) -> list[str]:
         """Return what was lost or broken by design, a line for each reason. Many reasons are only counted."""

@@ -14,6 +14,7 @@ from fencepost.harness.checked_run.run import run
 from fencepost.harness.property.strategies.faults import schedules
 from fencepost.harness.results.analysis.fault_effects import fault_effects
 from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.schedules.schedule_file import schedule_of
 from fencepost.harness.simulation.spec.fault_times import long_enough
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories import vocabulary as ev
@@ -90,7 +91,10 @@ def test_each_repetition_finds_its_target_again() -> None:
     ],
 )
 def test_the_run_is_long_enough_for_every_part(line: str, seconds: int) -> None:
-    assert long_enough(RunSpec(1), [line], False, "").duration_us == seconds * 1_000_000
+    schedule = schedule_of([line], "test", ready="2s")
+    assert (
+        long_enough(RunSpec(1, faults=schedule.stored), schedule.written, False, "").duration_us == seconds * 1_000_000
+    )
 
 
 @pytest.mark.slow

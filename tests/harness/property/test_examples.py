@@ -148,6 +148,8 @@ def test_a_state_machine_validates_a_fault_and_waits_for_it() -> None:
         machine.inject({"kind": "kill", "at": "0s", "duration": "1s", "target": "leader order-0"})
     machine.inject(Fault("kill", at="3s", duration="1s", target="broker"))
     assert [event.time_us for event in machine._run().assert_valid().events if event.f == "kill"] == [4_000_000]
+    with pytest.warns(UserWarning, match="fault 0, kill, was cut short"):
+        machine.teardown()
 
 
 # --- systems ---------------------------------------------------------------------------------------------------------

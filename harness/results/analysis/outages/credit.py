@@ -45,7 +45,7 @@ def _reach(timeline: Timeline, fault: ev.Injected, change: RoleChange) -> _Reach
         controller = timeline.controller.at(fault.index).node
         needed.update(node for node in (controller, change.leader) if node is not None)
     # A preferred leader takes over again when it is back.
-    hit = {change.former, *[change.node] * (change.kind is ChangeKind.HANDOVER)}
+    hit = {change.former, change.node} if change.kind is ChangeKind.HANDOVER else {change.former}
     if fault.links:
         links = [set(link) for link in fault.links]
         if any(link & hit and link - hit <= needed for link in links):

@@ -221,8 +221,10 @@ def start_notes(header: Header, events: Iterable[Event]) -> list[str]:
             started_us[event.node] = event.time_us
         elif isinstance(event, ev.BrokerState) and event.state == "RUNNING" and event.node in started_us:
             longest_us = max(longest_us, event.time_us - started_us.pop(event.node))
+    if not longest_us:
+        return []
     time = rough_duration(longest_us * header.times_divided_by)
-    return [f"downtime assumes that a broker starts within {time}; add what yours need beyond that"] * bool(longest_us)
+    return [f"downtime assumes that a broker starts within {time}; add what yours need beyond that"]
 
 
 def scale_notes(times: int) -> list[str]:

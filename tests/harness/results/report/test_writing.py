@@ -58,7 +58,7 @@ def _zombie(key: str = "orders-0") -> list[Event]:
             epochs={"leader_epoch": 0},
             value={"isr": [1, 2], "replicas": [1, 2], "high_watermark": 0, "epoch_start_offset": 0},
         ),
-        Event(3, 35, INVOKE, "produce", process=0, key=key, value={"records": ["p0-0"]}),
+        Event(3, 35, INVOKE, "produce", process=0, key=key, value={"records": ["p0-0"], "acks": -1}),
         Event(4, 38, OK, "produce", process=0, key=key, value={"records": ["p0-0"], "base_offset": 0}),
         Event(5, 40, FAULT, "pause", node=2, value={"nodes": [2], "duration_us": 50, "fault": 0}),
         Event(6, 40, OBSERVE, "node-paused", node=2),
