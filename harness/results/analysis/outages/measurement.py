@@ -137,16 +137,18 @@ def _observed(
 
 
 def _fault_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | None:
-    """Return the kind of a fault at a node that the clients needed: when the stall began, or else the next one."""
+    """Return the kind of a fault during a stall: at a replica or the client, or else at another server."""
     header, began = timeline.header, stall.first.index
     replicas = timeline.replicas(stall.key).at(began) if stall.key else {}
     nodes: list[int | None] = [*sorted(replicas, key=lambda node: not replicas[node].leads)]
-    nodes += [client_of(header, stall.first), timeline.controller.at(began).node, *header.servers]
+    nodes.append(client_of(header, stall.first))
     later = [fault for fault in timeline.faults if began < fault.index < stall.last.index]
-    for index, time_us in ((began, stall.from_us), *((fault.index, fault.time_us) for fault in later)):
-        reach.move_to(index, time_us)
-        if kind := reach.fault_at(nodes, time_us):
-            return kind
+    moments = [(began, stall.from_us), *((fault.index, fault.time_us) for fault in later)]
+    for needed in (nodes, [timeline.controller.at(began).node, *header.servers]):
+        for index, time_us in moments:
+            reach.move_to(index, time_us)
+            if kind := reach.fault_at(needed, time_us):
+                return kind
     return None
 
 

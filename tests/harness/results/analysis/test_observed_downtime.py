@@ -51,3 +51,9 @@ def test_a_session_that_expires_after_a_short_fault_is_not_credited_to_the_next(
     execution = finished("kill broker 3 at 2s for 100ms", "clock-skew a standby by 1ms at 2.5s for 2s")
     effects = fault_effects(execution.header, execution.recorder.events, 6_000_000)
     assert ["broker 3 left" in effect.words() for effect in effects] == [True, False]
+
+
+def test_a_stall_is_credited_to_the_fault_on_its_replica() -> None:
+    execution = finished("clock-skew a standby by 1ms at 500ms for 5s", "full-queue broker 1 at 2s for 3s")
+    found = outages(execution.header, execution.recorder.events)
+    assert [one.fault for one in found if one.what == CLIENTS] == ["full-queue"]
