@@ -1,5 +1,6 @@
-"""Short runs without faults in which consumers share the two partitions of one topic."""
+"""Short runs in which consumers share the two partitions of one topic."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from fencepost.harness.simulation.execution.execution import Execution
@@ -12,7 +13,9 @@ def member(at_s: float, client: int, f: str = "poll", **fields: Any) -> dict[str
     return {"at_us": int(at_s * SECOND_US), "client": client, "f": f, "group": "g", "topics": ["orders"], **fields}
 
 
-def group_run(properties: dict[str, str], *operations: dict[str, Any]) -> Execution:
+def group_run(
+    properties: dict[str, str], *operations: dict[str, Any], faults: Sequence[dict[str, Any]] = ()
+) -> Execution:
     """Return the finished run. Each partition has a record from 0.6 s on, and the fault phase ends at 8 s."""
     topic = {
         "at_us": 500_000,
@@ -42,7 +45,7 @@ def group_run(properties: dict[str, str], *operations: dict[str, Any]) -> Execut
             1,
             duration_us=8 * SECOND_US,
             steady=True,
-            faults=[],
+            faults=list(faults),
             consumer_properties=properties,
             workload=sorted([topic, *writes, *operations], key=lambda operation: operation["at_us"]),
         )

@@ -171,7 +171,10 @@ class Sessions(ExchangeChecker, DeadlineChecker):
         if not isinstance(role, ev.LeaderStart | ev.IsrChanged) or is_waiting:
             return
         partition = self.state.ledger.named[home]
-        if self._is_on_time and len(role.isr) >= max(partition.min_isr, partition.leaders[node].min_isr):
+        leader = partition.leaders[node]
+        # The ledger notes a raised minimum only when the high watermark moves, which that minimum may prevent.
+        needed = max(partition.min_isr, leader.min_isr, self.state.ledger.required_isr_size(partition, leader))
+        if self._is_on_time and len(role.isr) >= needed:
             yield Needs((node,), not_before_us=max(role.time_us + _ELECTION_US, self.state.faults.directories[node]))
         else:
             self.skip_clock(self._deadlines[clock.key, member], clock, POSTPONED if self._is_on_time else TIGHT_TIMING)

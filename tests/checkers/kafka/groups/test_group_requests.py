@@ -187,3 +187,18 @@ def test_an_offset_expires_only_in_a_stable_group_that_does_not_read_its_topic(a
     last = next(one for one in events if one.f == after)
     expiry = last._replace(f="offset-expired", value={"of": partition, "partition": "", "record_offset": 99})
     assert {*broken_rules(header, [*events[: last.index + 1], expiry], ClassicRequests)} == rules
+
+
+def test_a_removal_is_not_due_after_the_minimum_isr_was_raised_above_the_isr():
+    raised = {"f": "alter-broker-config", "key": "default", "name": "min.insync.replicas", "value": "3"}
+    execution = group_run(
+        {"group.protocol": "consumer"},
+        member(1, 0, "subscribe"),
+        member(1.8, 0),
+        member(3, 0, "subscribe", restart="crash", group="other"),
+        {"at_us": 3_200_000, "client": 2, **raised},
+        faults=[{"kind": "shutdown", "at_us": 700_000, "duration_us": 7_300_000, "target": "broker 3"}],
+    )
+    result = result_of(execution.header, execution.recorder.events, Sessions)
+    assert not result.violations
+    assert ("SilentMemberRemoved", "postponed-by-fault") in result.unchecked
