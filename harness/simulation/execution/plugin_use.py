@@ -93,11 +93,12 @@ def plugins_in_header(
     for index, fault in enumerate(schedule):
         if fault.part_of:
             occurrences.setdefault(fault.plugin_fault, {}).setdefault(fault.part_of, []).append(index)
+    changed = [plugin for plugin in given.plugins if plugin.changes]  # a replay needs no other plugin's code
     return Header(
         plugins=[plugin.to_data() for plugin in given.plugins],
         calls_of_changes=activity.calls,
         different_answers=activity.differences,
-        private_overrides=[method for plugin in given.plugins for method in plugin.contents.private_overrides],
+        private_overrides=[method for plugin in changed for method in plugin.contents.private_overrides],
         waived_rules=waived_rules(given.plugins),
         plugin_faults={name: list(parts.values()) for name, parts in occurrences.items()},
         is_one_of_many=is_one_of_many,
