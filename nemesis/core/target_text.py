@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import FIRST_CLIENT_ID
-from fencepost.nemesis.core.aliases import ROLE_SYNONYMS, SET_SYNONYMS
+from fencepost.nemesis.core.aliases import ROLE_ALIASES, ROLE_SYNONYMS, SET_SYNONYMS
 from fencepost.nemesis.core.grammar import parse
 from fencepost.nemesis.core.targets import NODE_TYPES, ROLE_NEEDS, ROLES, check_target, members
 
@@ -139,7 +139,9 @@ def read_target(text: str, own: Container[str] = ()) -> dict[str, Any]:
     try:
         return target_of(_nodes(text), own)
     except InputError as error:
-        raise InputError(f"{text!r:.60}: {error}") from None
+        meant = ROLE_ALIASES.get(text.partition(" ")[0], ())
+        hint = f"; did you mean {' or '.join(meant)}?" if meant else ""
+        raise InputError(f"{text!r:.60}: {error}{hint}") from None
 
 
 @lru_cache(maxsize=1024)

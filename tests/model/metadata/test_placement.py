@@ -161,7 +161,6 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
     [
         ({"shape": Shape(), "faults": written({"kind": "kill", "target": "rack a"})}, "no racks; set broker.rack"),
         ({"faults": written({"kind": "kill", "target": "rack d"})}, "there is no rack 'd'"),
-        ({"faults": written({"kind": "kill", "target": "zone a"})}, "did you mean rack"),
         ({"faults": written({"kind": "kill", "target": "rack"})}, "rack north"),
         ({"shape": Shape(racks=("a",))}, "racks has 1 name, but the cluster has 3 brokers"),
         ({"shape": Shape(racks=("a", "", "b"))}, "a rack is a name"),
@@ -175,6 +174,11 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
 def test_invalid_racks_and_assignments_are_refused(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         check_spec(replace(RunSpec(1, shape=ZONES), **changes), "spec")
+
+
+def test_a_zone_is_corrected_to_a_rack() -> None:
+    with pytest.raises(InputError, match="did you mean rack"):
+        written({"kind": "kill", "target": "zone a"})
 
 
 def test_racks_are_stored_and_shown_only_when_given() -> None:
