@@ -100,8 +100,7 @@ class LastingFailures:
         load = timeline.last(now, ev.CoordinatorLoaded, key=metadata.home(OFFSETS_TOPIC, group))
         held = self._state.exchanges.waiting(ev.GroupRequest, load and load.node, group)
         held = [request for request in held if request.api in ("join", "sync")]
-        states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
-        joining = [one for one in states if one.state == "joining" and one.protocol == "classic"]
+        joining = self._joining(group)
         may_be_lost = len(joining) > len(held) and any(self._may_be_lost(one, failure) for one in joining)
         if may_be_lost and not self._refuses_joins(group, poll.invocation):
             return True
@@ -114,7 +113,18 @@ class LastingFailures:
         timeouts_us = (one.rebalance_timeout_us or 0 for one in timeline.all(ev.GroupRequest, key=group))
         return bool(absent) and failure.time_us - held[0].time_us <= max(timeouts_us) + self._deadlines.reaction_us
 
-    def _may_be_lost(self, join: ev.ConsumerState, failure: ev.KafkaOperation) -> bool:
+    def _joining(self, group: str) -> list[ev.Observation]:
+        """Return the event with which each classic member has begun to join. Some only record that heartbeats cease."""
+        timeline = self._state.timeline
+        states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
+        with_states = {one.node for one in states}
+        heartbeats = {one.node: one for one in timeline.all(ev.GroupHeartbeats, key=group)}.values()
+        return [
+            *(one for one in states if one.state == "joining" and one.protocol == "classic"),
+            *(one for one in heartbeats if not one.sending and one.node not in with_states),
+        ]
+
+    def _may_be_lost(self, join: ev.Observation, failure: ev.KafkaOperation) -> bool:
         """Whether a join began before the servers had recovered, and its client's timeout has not passed."""
         late_us = self._state.faults.late_us or 0
         return join.time_us < late_us and failure.time_us - late_us <= self._deadlines.join_us
