@@ -27,7 +27,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.routing import EventRouter, Handler, handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
-from fencepost.checkers.kafka.groups.rivals import CONFLICTS, has_rival
+from fencepost.checkers.kafka.recovery.rivals import CONFLICTS, has_rival
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev

@@ -5,7 +5,7 @@ The docstring of each public function is its row in the reference.
 
 from typing import TypeVar
 
-from fencepost.checkers.kafka.groups.rivals import has_rival
+from fencepost.checkers.kafka.recovery.rivals import has_rival
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.histories import vocabulary as ev
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from types import UnionType
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.groups.rivals import CONFLICTS
+from fencepost.checkers.kafka.recovery.rivals import CONFLICTS
 from fencepost.checkers.kafka.refusals import conditions, facts
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.state.metadata_view import identity
