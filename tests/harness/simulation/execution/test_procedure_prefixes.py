@@ -13,6 +13,8 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.schedules.schedule_file import procedures
 
 BUILT_IN = {name: json.loads(path.read_text()) for name, path in procedures().items()}
+#: The quorum is stopped, and its znode /controller keeps the brokers from electing one of their own.
+WITHOUT_CONTROLLER = [("migrate-and-roll-back", 6), ("migrate-and-roll-back", 7)]
 
 
 def result_of(data: dict, tmp_path: Path, **options: object) -> RunResult:
@@ -31,11 +33,19 @@ def broken(results: list) -> list[str]:
         pytest.param(name, steps, marks=pytest.mark.slow if name == "migrate" else pytest.mark.soak)
         for name, data in BUILT_IN.items()
         for steps in range(1, len(data["steps"]))
+        if (name, steps) not in WITHOUT_CONTROLLER
     ],
 )
 def test_no_prefix_breaks_a_rule(name: str, steps: int, tmp_path: Path) -> None:
     result = result_of(BUILT_IN[name] | {"steps": BUILT_IN[name]["steps"][:steps]}, tmp_path)
     assert (broken(result.results), result.verdict) == ([], "valid")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "steps"), WITHOUT_CONTROLLER)
+def test_a_rollback_cannot_pause_while_it_has_no_controller(name: str, steps: int, tmp_path: Path) -> None:
+    (message,) = broken(result_of(BUILT_IN[name] | {"steps": BUILT_IN[name]["steps"][:steps]}, tmp_path).results)
+    assert message.startswith(f"The cluster does not work since step {steps} ")
 
 
 def with_one_broker_in_kraft() -> dict:
