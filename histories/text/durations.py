@@ -5,8 +5,8 @@ from decimal import Decimal
 
 from fencepost.histories.errors import InputError
 
-_SECOND_US = 1_000_000
-_UNITS_US = {"us": 1, "ms": 1_000, "s": _SECOND_US, "m": 60 * _SECOND_US, "h": 3_600 * _SECOND_US}
+SECOND_US = 1_000_000
+_UNITS_US = {"us": 1, "ms": 1_000, "s": SECOND_US, "m": 60 * SECOND_US, "h": 3_600 * SECOND_US}
 
 
 def read_duration(text: str) -> int:
@@ -19,7 +19,7 @@ def read_duration(text: str) -> int:
         raise InputError(f"{text!r} is not a duration; use a number with a unit, such as 30s, 500ms or 2m")
     whole, fraction, unit = match.groups()
     scale = _UNITS_US[unit or "s"]
-    return int(whole) * scale + int((fraction or "0").ljust(6, "0")) * scale // _SECOND_US
+    return int(whole) * scale + int((fraction or "0").ljust(6, "0")) * scale // SECOND_US
 
 
 def as_us(time: int | str) -> int:
@@ -33,17 +33,17 @@ def as_us(time: int | str) -> int:
 
 def as_seconds(time: float | str) -> float:
     """Return seconds as they are, and read a text such as "300ms". Raises InputError."""
-    return read_duration(time) / _SECOND_US if isinstance(time, str) else time
+    return read_duration(time) / SECOND_US if isinstance(time, str) else time
 
 
 def exact_seconds(time_us: int) -> str:
     """Format a point in time to the microsecond: "12.345678 s"."""
-    return f"{time_us / _SECOND_US:.6f} s"
+    return f"{time_us / SECOND_US:.6f} s"
 
 
 def seconds(time_us: int) -> str:
     """Format a point in time to the millisecond: "12.346 s"."""
-    return f"{time_us / _SECOND_US:.3f} s"
+    return f"{time_us / SECOND_US:.3f} s"
 
 
 def duration(time_us: int) -> str:
@@ -58,16 +58,16 @@ def rounded_duration(time_us: int) -> str:
 
 def measured_duration(time_us: float) -> str:
     """Format a measured duration with three digits: "23.8 ms", "19.4 s"; from 100 s on, whole seconds."""
-    if time_us < _SECOND_US:
+    if time_us < SECOND_US:
         return f"{time_us / 1000:#.3g}".rstrip(".") + " ms"
-    if time_us < 100 * _SECOND_US:
-        return f"{time_us / _SECOND_US:#.3g} s"
-    return f"{time_us / _SECOND_US:,.0f} s"
+    if time_us < 100 * SECOND_US:
+        return f"{time_us / SECOND_US:#.3g} s"
+    return f"{time_us / SECOND_US:,.0f} s"
 
 
 def rough_duration(time_us: int) -> str:
     """Format a duration with two digits: "0.93 s", "4.1 s"; from 10 s on, whole seconds."""
-    return f"{time_us / _SECOND_US:{'.2g' if time_us < 10 * _SECOND_US else '.0f'}} s"
+    return f"{time_us / SECOND_US:{'.2g' if time_us < 10 * SECOND_US else '.0f'}} s"
 
 
 def clock(total_seconds: float) -> str:

@@ -12,13 +12,12 @@ from fencepost.checkers.kafka.client_library.facts import TRANSACTION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.reports import Call, Comparison, Instance, Reports
 from fencepost.checkers.kafka.client_library.rules import CLOSES, Role
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
-from fencepost.histories.text.durations import rough_duration, seconds
+from fencepost.histories.text.durations import SECOND_US, rough_duration, seconds
 from fencepost.histories.vocabulary import DriverCall, DriverReturn, DriverSend
 
-_SECOND_US = 1_000_000
-_MARGIN_US = 3 * _SECOND_US
+_MARGIN_US = 3 * SECOND_US
 #: The limit for closing a consumer without a timeout.
-UNTIMED_CONSUMER_US = 30 * _SECOND_US
+UNTIMED_CONSUMER_US = 30 * SECOND_US
 
 
 def closes_of(instance: Instance) -> list[tuple[DriverCall, Call]]:
@@ -41,7 +40,7 @@ def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
             limit_us = _limit_us(reports, instance, begin)
             if limit_us is None or _was_paused(reports, begin, end_us):
                 continue
-            running_us = _SECOND_US * sum(begin.time_us < alive_us <= end_us for alive_us in instance.alive_us)
+            running_us = SECOND_US * sum(begin.time_us < alive_us <= end_us for alive_us in instance.alive_us)
             is_late = min(running_us, end_us - begin.time_us) > limit_us + _MARGIN_US + _callbacks_us(
                 instance, begin, end_us
             )

@@ -10,6 +10,7 @@ from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import CLASSES, OBSERVE, Event
 from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
+from fencepost.histories.text.durations import SECOND_US
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics
@@ -27,7 +28,6 @@ from fencepost.model.protocol.controller import AdminRequest
 MODES: tuple[Mode, ...] = ("zk", "kraft")
 #: The migration from ZooKeeper to KRaft is both a measurement and a mode.
 MIGRATION: Final = "migration"
-SECOND_US = 1_000_000
 #: The virtual time after which a measurement is considered stuck.
 TIMEOUT_US = 7_200 * SECOND_US
 #: The idle time between startup and the measurement. It is longer than any session timeout.

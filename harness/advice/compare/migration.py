@@ -13,10 +13,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fencepost.harness.advice.compare import assumptions
-from fencepost.harness.advice.compare.benchmark import SECOND_US, TIMEOUT_US, ListeningRecorder
+from fencepost.harness.advice.compare.benchmark import TIMEOUT_US, ListeningRecorder
 from fencepost.harness.simulation.execution.stepping import Stepper
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
+from fencepost.histories.text.durations import SECOND_US
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics

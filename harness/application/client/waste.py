@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from fencepost.harness.application.client.transcript import Exchange
 from fencepost.harness.application.processes.instances import CpuUse
+from fencepost.histories.text.durations import SECOND_US
 
-_SECOND_US = 1_000_000
 #: The shortest usual backoff is 20 ms, after CONCURRENT_TRANSACTIONS. This is well above its rate.
 _STORM_PER_S = 80
 #: A driver's work needs a few percent of a CPU, except while its program is loaded and compiled.
@@ -33,7 +33,7 @@ class Waste(NamedTuple):
 
     @property
     def words(self) -> str:
-        duration = f"for {max(1, round(self.duration_us / _SECOND_US))} s"
+        duration = f"for {max(1, round(self.duration_us / SECOND_US))} s"
         if self.request is None:
             return f"the {self.role} used {self.rate:.0%} of a CPU {duration}"
         return f"the {self.role} sent up to {self.rate:,.0f} {self.request} requests a second {duration}"
@@ -48,9 +48,9 @@ def storms_in(exchanges: Iterable[Exchange], roles: Sequence[str]) -> Iterator[W
                 exchange.sent_us
             )
     for (instance, _, request), times_us in sent_us.items():
-        rates = [len(list(same)) for _, same in groupby(times_us, lambda time_us: time_us // _SECOND_US)]
+        rates = [len(list(same)) for _, same in groupby(times_us, lambda time_us: time_us // SECOND_US)]
         if stormy := [rate for rate in rates if rate >= _STORM_PER_S]:
-            yield Waste(roles[instance], request, max(stormy), len(stormy) * _SECOND_US)
+            yield Waste(roles[instance], request, max(stormy), len(stormy) * SECOND_US)
 
 
 class CpuWatch:
@@ -78,7 +78,7 @@ def _busy_stretches(samples: Sequence[tuple[int, float]]) -> Iterator[tuple[int,
     """Yield the length and the CPU time of the busy intervals between two long rests."""
     busy_us = cpu_us = last_us = 0
     for (start_us, before_s), (end_us, after_s) in pairwise(samples):
-        used_us = round((after_s - before_s) * _SECOND_US)
+        used_us = round((after_s - before_s) * SECOND_US)
         if used_us >= _BUSY_SHARE * (end_us - start_us):
             busy_us, cpu_us, last_us = busy_us + end_us - start_us, cpu_us + used_us, end_us
         elif busy_us and end_us - last_us > _LONGEST_REST_US:

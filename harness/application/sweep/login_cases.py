@@ -10,17 +10,16 @@ from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep import scripts
 from fencepost.harness.application.sweep.cases import Area, Likelihood, Proof, Row, SweepCase, in_manual
 from fencepost.harness.application.sweep.target import SweptService
-from fencepost.histories.text.durations import rough_duration
+from fencepost.histories.text.durations import SECOND_US, rough_duration
 from fencepost.histories.vocabulary import TOKEN_ENDPOINT, AppLogin, DependencyCall
 from fencepost.nemesis.core.events import APPLICATION, CALLING
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.kinds.dependencies import RefuseCalls
 from fencepost.nemesis.kinds.protocol import RefuseLogin
 
-_SECOND_US = 1_000_000
-_LIFETIME_US = 60 * _SECOND_US
+_LIFETIME_US = 60 * SECOND_US
 #: No case waits for a token that lasts longer.
-_LONGEST_LIFETIME_US = 900 * _SECOND_US
+_LONGEST_LIFETIME_US = 900 * SECOND_US
 
 
 @in_manual(
@@ -80,5 +79,5 @@ def _lifetime_us(swept: SweptService, logins: Sequence[AppLogin], uses_endpoint:
     """
     if uses_endpoint:
         return min(swept.deployment.cluster.token_lifetime_us or _LIFETIME_US, _LONGEST_LIFETIME_US)
-    own_us = math.ceil(max(login.left_us or 0 for login in logins) / _SECOND_US) * _SECOND_US
+    own_us = math.ceil(max(login.left_us or 0 for login in logins) / SECOND_US) * SECOND_US
     return own_us if own_us <= _LONGEST_LIFETIME_US else _LIFETIME_US

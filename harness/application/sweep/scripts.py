@@ -16,8 +16,7 @@ from collections.abc import Sequence
 
 from fencepost.harness.application.deployment.scenarios import PlannedFault
 from fencepost.harness.application.deployment.script import Action, ScriptStep
-
-_SECOND_US = 1_000_000
+from fencepost.histories.text.durations import SECOND_US
 
 #: Wait until the consumer groups have committed all input so far.
 _DRAIN = ScriptStep(Action.DRAIN)
@@ -27,15 +26,15 @@ _AWAIT_FAULTS = ScriptStep(Action.SETTLE)
 _JOIN = ScriptStep(Action.JOIN)
 #: Wait until a partition has been assigned to a new owner.
 _AWAIT_MOVE = ScriptStep(Action.AWAIT_MOVE)
-_BATCH = ScriptStep(Action.BURST, 2 * _SECOND_US)
+_BATCH = ScriptStep(Action.BURST, 2 * SECOND_US)
 _WARM_UP = (_BATCH, _DRAIN)
 #: Input for longer than the default of auto.commit.interval.ms, so that a commit falls into it.
-_STEADY = ScriptStep(Action.FEED, 6 * _SECOND_US)
+_STEADY = ScriptStep(Action.FEED, 6 * SECOND_US)
 #: A little more input, to see that the service still works.
-_TAIL = ScriptStep(Action.RUSH, 3 * _SECOND_US)
-_BACKLOG = ScriptStep(Action.BURST, 12 * _SECOND_US)
+_TAIL = ScriptStep(Action.RUSH, 3 * SECOND_US)
+_BACKLOG = ScriptStep(Action.BURST, 12 * SECOND_US)
 #: Keeps a backlog up for 3 s, the default of heartbeat.interval.ms, within which a member learns of a rebalance.
-_SURGE = ScriptStep(Action.RUSH, 15 * _SECOND_US)
+_SURGE = ScriptStep(Action.RUSH, 15 * SECOND_US)
 
 
 def around(faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
@@ -60,9 +59,9 @@ def at_the_end(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
 
 def at_few_records(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
     """Return a script for faults that hit so few records that each is likely to be the last of its key."""
-    few = ScriptStep(Action.BURST, _SECOND_US // 5)
+    few = ScriptStep(Action.BURST, SECOND_US // 5)
     return [
-        ScriptStep(Action.BURST, 10 * _SECOND_US),
+        ScriptStep(Action.BURST, 10 * SECOND_US),
         _DRAIN,
         ScriptStep(Action.INJECT, faults=faults),
         few,
@@ -78,7 +77,7 @@ def after_two_batches(faults: Sequence[PlannedFault]) -> list[ScriptStep]:
 
 def steady() -> list[ScriptStep]:
     """Return a script with input at its usual rate, for faults that are scheduled from the start."""
-    return [ScriptStep(Action.FEED, 15 * _SECOND_US), _AWAIT_FAULTS, ScriptStep(Action.FEED, 5 * _SECOND_US)]
+    return [ScriptStep(Action.FEED, 15 * SECOND_US), _AWAIT_FAULTS, ScriptStep(Action.FEED, 5 * SECOND_US)]
 
 
 def busy(faults: Sequence[PlannedFault], period_us: int | None) -> list[ScriptStep]:
@@ -136,5 +135,5 @@ def growing(has_backlog: bool, faults: Sequence[PlannedFault]) -> list[ScriptSte
 
 def outliving(tokens: int, lifetime_us: int, is_busy: bool, faults: Sequence[PlannedFault] = ()) -> list[ScriptStep]:
     """Return a script that lasts until this many OAuth tokens have expired, one after another."""
-    lifetime = ScriptStep(Action.OUTLIVE_TOKEN, 10 * _SECOND_US if is_busy else 0, period_us=lifetime_us)
+    lifetime = ScriptStep(Action.OUTLIVE_TOKEN, 10 * SECOND_US if is_busy else 0, period_us=lifetime_us)
     return [*_WARM_UP, ScriptStep(Action.INJECT, faults=faults), *[lifetime] * tokens, _AWAIT_FAULTS, _STEADY]

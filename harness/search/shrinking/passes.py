@@ -21,6 +21,7 @@ from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.shape_checks import reports_rebalances
 from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import SECOND_US
 from fencepost.histories.transaction_steps import Pause, Poll, Send, TransactionStep
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW
@@ -32,7 +33,6 @@ from fencepost.nemesis.schedule.reading import referred_to
 
 _Timed = TypeVar("_Timed", Fault, Op)
 
-_SECOND_US = 1_000_000
 #: The number of seeds to try for each candidate, once a single seed makes no more progress.
 _SEEDS_TRIED = 3
 #: With more faults than this, it takes too many runs to find the needed ones by halving.
@@ -144,7 +144,7 @@ def drop_after_violation(shrinker: Shrinker) -> None:
     ends_us = [(fault.at_us or 0) + fault.duration_us for fault in faults] + [operation.at_us for operation in workload]
     # A run that was not stopped at the violation failed in the final checks, and needs all that is left.
     until_us = best.end_us if best.detected_early else max(ends_us, default=0)
-    whole_seconds_us = max(_SECOND_US, -(-until_us // _SECOND_US) * _SECOND_US)
+    whole_seconds_us = max(SECOND_US, -(-until_us // SECOND_US) * SECOND_US)
     if whole_seconds_us < spec.duration_us:
         shrinker.accepts(duration_us=whole_seconds_us)
 
@@ -307,7 +307,7 @@ def _simplify_fault(current: Callable[[], Fault], change: Callable[[Fault], bool
         if not simplify(kind=milder, **dict.fromkeys(name for name in FIELDS if name not in takes)):
             break
     if current().remains:
-        simplify(remains=None, duration_us=_SECOND_US)
+        simplify(remains=None, duration_us=SECOND_US)
     for name in _EXTRAS:
         simplify(**{name: None})
     if (trigger := current().at_point) is not None:

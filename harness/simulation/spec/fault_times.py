@@ -7,7 +7,7 @@ from fencepost.harness.simulation.spec.schedule_checks import topology_of
 from fencepost.harness.simulation.spec.spec import MAX_DURATION_US, RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import UNTIL_HEALED_US
-from fencepost.histories.text.durations import duration, read_duration
+from fencepost.histories.text.durations import SECOND_US, duration, read_duration
 from fencepost.model.configuration.effective import AS_CONFIGURED, KAFKA_TIMEOUTS
 from fencepost.nemesis.core.events import FAULT_ENDED
 from fencepost.nemesis.core.faults import Fault
@@ -20,7 +20,6 @@ from fencepost.nemesis.schedule.validation import most_with_role
 _QUICK_START = "2s"
 #: With Kafka's timeouts, the first partitions have leaders after 3 to 5 s.
 _EARLIEST_WITH_FILES = "5s"
-_SECOND_US = 1_000_000
 
 
 def ready_at(profile: str | None) -> str:
@@ -36,7 +35,7 @@ def ready_with_files(spec: RunSpec, duration_us: int | None, lines_with: Callabl
     if duration_us is None:
         return SLOW_START
     wanted_us = min(read_duration(SLOW_START), max(read_duration(_EARLIEST_WITH_FILES), duration_us // 4))
-    for seconds in range(wanted_us // _SECOND_US, read_duration(_QUICK_START) // _SECOND_US, -1):
+    for seconds in range(wanted_us // SECOND_US, read_duration(_QUICK_START) // SECOND_US, -1):
         faults = lines_with(f"{seconds}s")
         spans = (_span_us(fault, faults, spec, "--fault") for fault in faults)
         if all(begin_us < duration_us and end_us <= duration_us for begin_us, end_us in spans):

@@ -10,13 +10,14 @@ from compare_table import rows
 from locations import ROOT
 from soak_cases import soak_after
 
-from fencepost.harness.advice.compare.benchmark import SECOND_US, Benchmark
+from fencepost.harness.advice.compare.benchmark import Benchmark
 from fencepost.harness.advice.compare.comparison import Comparison, ComparisonConfig, Measured, WorkItem, measure
 from fencepost.harness.advice.compare.measurements import MEASUREMENTS, failover
 from fencepost.harness.advice.compare.published import CLAIMS, extrapolated_us, growth_us
 from fencepost.harness.advice.compare.tables import growth_lines
 from fencepost.harness.runtime.forking import run_in_fork
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.text.durations import SECOND_US
 from fencepost.model.protocol.data import ProduceRequest
 
 PAGE = ROOT / "docs" / "reference" / "figures.md"
