@@ -12,6 +12,7 @@ The effort is limited by a number of runs and not by time, so every machine give
 """
 
 import math
+from collections import Counter
 from collections.abc import Callable, Sequence
 from itertools import chain
 from typing import NamedTuple
@@ -90,7 +91,8 @@ class _Tracer:
 
     @property
     def _named(self) -> list[Flaws]:
-        return list(dict.fromkeys(filter(None, self._found.values())))
+        """The causes so far. Those that explain the most violations come first."""
+        return [flaws for flaws, _ in Counter(filter(None, self._found.values())).most_common()]
 
     def causes(self, first_rule: str | None, watch: ProgressListener) -> FlawsBySubject:
         """Return the cause of each violation."""
@@ -124,6 +126,10 @@ class _Tracer:
             if (answer := reruns.trials.answer(reruns.spec, subject)) is not Answer.BROKE:
                 return flaws if answer is Answer.HELD else None
         if flaws := reruns.likely_cause(rule, self._named):
+            return flaws
+        # Some harms of a flaw need a certain timing, which the other flaws have only happened to bring about.
+        flaws = reruns.first_enough(self._named, rule, reruns.trials.in_any_timing)
+        if flaws and reruns.without_flaws(rule) is Answer.HELD:
             return flaws
         if (key := (rule, reruns.spec.flaws)) not in self._of_shrunk and len(self._of_shrunk) < _MOST_SHRINKINGS:
             self._of_shrunk[key] = _flaws_behind(reruns, rule)
@@ -185,6 +191,10 @@ class _Reruns(NamedTuple):
         """Return the first that is enough: one of these causes, or a flaw that is known to break the rule."""
         rule, ask = about if isinstance(about, str) else about[0], ask or self.trials.answer
         suspects = [*named, *((flaw,) for flaw in self.acted if is_known_for(flaw, rule))]
+        return self.first_enough(suspects, about, ask)
+
+    def first_enough(self, suspects: Sequence[Flaws], about: str | Subject, ask: _Ask) -> Flaws:
+        """Return the first of the suspects that alone breaks the rule."""
         suspects = [flaws for flaws in suspects if set(flaws) <= set(self.spec.flaws or ())]
         return next((flaws for flaws in suspects if ask(with_flaws(self.spec, flaws), about) is Answer.BROKE), ())
 
