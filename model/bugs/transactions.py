@@ -14,6 +14,7 @@ from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 from fencepost.model.kernel.patches import changes_state
+from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition
 
@@ -116,6 +117,13 @@ class AnswersFromMemory(TransactionCoordinator):
 
     def must_confirm_leadership(self) -> bool:
         return False
+
+
+class SkipsLeaderlessPartitions(TransactionCoordinator):
+    """A partition without a leader counts as deleted."""
+
+    def needs_marker(self, topic: str, state: PartitionRegistration | None) -> bool:
+        return (state is None or state.leader >= 0) and super().needs_marker(topic, state)
 
 
 class FetchIgnoresPending(GroupCoordinator):
@@ -377,6 +385,19 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="after a failover, a producer's retry of InitProducerId fences it",
         workaround="restart the producer",
+    ),
+    _bug(
+        "KAFKA-20734",
+        "kraft",
+        "A partition without a leader gets no marker. The coordinator takes it for deleted, and completes the "
+        "transaction. The producer's next marker there decides the records, either way.",
+        "PR apache/kafka#22680; KRaftMetadataCache.getPartitionLeaderEndpoint",
+        (_ATOMICITY, "NoAbortedRead", _HANGING, "MarkerEndsItsOwnTxn", "DecisionIsFinal"),
+        (SkipsLeaderlessPartitions,),
+        releases=Affected(first="4.3", seen=("4.4.0",), read=("4.3.0", "4.3.1"), is_reported=True),
+        condition=Condition.TRANSACTIONS,
+        harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
+        workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
     ),
     _bug(
         "TXN-UNREPLICATED-DECISION",

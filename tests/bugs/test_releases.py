@@ -25,6 +25,7 @@ from fencepost.model.controller.partition_change import PartitionChangeBuilder
     ("flaw", "mode", "having", "lacking"),
     [
         ("KAFKA-20732", "kraft", "3.9 4.3 4.3.1", "3.8 4.3.2 4.4"),
+        ("KAFKA-20734", "kraft", "4.3 4.3.1 4.4", "3.9.2 4.0 4.2.1"),
         ("KAFKA-13141", "zk", "2.7.1 2.8", "2.7.2 2.8.1 3.1"),
         ("KAFKA-6119", "zk", "0.11 0.11.0.1", "0.10.2 0.11.0.2 1.0"),
         ("KIP-903", "kraft", "3.4", "3.5"),
@@ -90,9 +91,10 @@ def test_a_confirmed_flaw_is_named_as_the_release_that_showed_it(bug_id: str) ->
 
 
 @pytest.mark.parametrize(
-    ("bug_id", "flawed", "fixed"), [("KAFKA-20732", "4.3.1", "4.3.2"), ("KAFKA-20634", "4.3", "4.3.1")]
+    ("bug_id", "flawed", "fixed"),
+    [("KAFKA-20732", "4.3.1", "4.3.2"), ("KAFKA-20634", "4.3", "4.3.1"), ("KAFKA-20734", "4.3", "4.2.1")],
 )
-def test_a_release_with_the_fix_is_valid(bug_id: str, flawed: str, fixed: str) -> None:
+def test_a_release_without_the_flaw_is_valid(bug_id: str, flawed: str, fixed: str) -> None:
     assert [run(reproduction_as(bug_id, release)).verdict for release in (flawed, fixed)] == ["invalid", "valid"]
 
 

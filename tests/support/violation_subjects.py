@@ -13,6 +13,8 @@ _NAME = re.compile(r"[\w.:@-]*\w")
 def concerns(event: Event, violation: Violation) -> bool:
     """The object is the violation's key; else a node of its message; else the cluster, as its servers report it."""
     nodes = {*map(int, _NODE.findall(violation.message))}
+    if isinstance(event, ev.LogAppend) and event.producer and event.key in violation.details.keys:
+        return True  # a transaction's marker does not have its id
     if violation.key is not None:
         return violation.key in _keys(event) or not nodes.isdisjoint(_registered(event))
     if isinstance(event, ev.QuietEnd):

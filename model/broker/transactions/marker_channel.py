@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.model.broker.transactions.state import PREPARE_COMMIT, PREPARED, Transaction, TransactionShard
 from fencepost.model.broker.transactions.state_manager import TransactionStateManager
+from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.records import NO_LEADER
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import TopicPartition
@@ -77,6 +78,10 @@ class MarkerChannel(TransactionStateManager):
         """
         return not self._image.awaits_partitions(topic)
 
+    def needs_marker(self, topic: str, state: PartitionRegistration | None) -> bool:
+        """Return whether a partition gets a marker: unless it is deleted, even while it has no leader (KAFKA-20734)."""
+        return state is not None or not self.is_deleted(topic)
+
     def cancel(self, completion: Completion) -> None:
         """Stop sending its markers, but not those of a later coordinator epoch for the same id (KAFKA-16352)."""
         if self._is_current(completion):
@@ -117,7 +122,7 @@ class MarkerChannel(TransactionStateManager):
         by_leader: dict[int, list[TopicPartition]] = {}
         for topic, index in partitions:
             state = self._image.partitions.get((self._image.topics.get(topic, ""), index))
-            if state is None and self.is_deleted(topic):
+            if not self.needs_marker(topic, state):
                 completion.remaining.remove((topic, index))
             else:
                 by_leader.setdefault(NO_LEADER if state is None else state.leader, []).append((topic, index))
