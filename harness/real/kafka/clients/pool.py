@@ -37,10 +37,12 @@ from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.clients import Operations, generate_workload, sent_as_configured
 from fencepost.histories.event import Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.faults import Fault
 
 #: Faults and load begin after this time, so that even on a slow machine all brokers know the topics.
 WARM_UP_US = 5_000_000
@@ -71,6 +73,7 @@ class WorkloadPlan:
     prefix: of the names of topics and groups.
     as_configured: producers use the user's settings.
     share_lock_us: how long the brokers lock a record for a member of a share group.
+    has_own_servers: Fencepost has started the cluster.
     """
 
     spec: RealRunSpec
@@ -82,6 +85,7 @@ class WorkloadPlan:
     as_configured: bool = False
     choice: ClientChoice = field(default_factory=ClientChoice)
     share_lock_us: int = 0
+    has_own_servers: bool = False
 
     @property
     def times(self) -> Phases:
@@ -116,6 +120,7 @@ class WorkloadPlan:
                 config.client.max_poll_interval_us,
                 self.choice.consumer[ISOLATION],
                 config.producer.transactional_id or "worker",
+                has_unreplicated=self.has_own_servers and not any(map(_takes_replica_for_good, self.spec.schedule)),
             ).operations(replicas, self.topic_config)
             generated = renamed(generated, self.prefix)
             return [[operation for operation in generated if operation.client == index] for index in range(clients)]
@@ -142,6 +147,11 @@ class WorkloadPlan:
                 ),
             )
         return renamed(generated, self.prefix) if self.prefix else generated
+
+
+def _takes_replica_for_good(fault: Fault) -> bool:
+    """Whether the fault would destroy a partition without replication, and block its transactions, on any release."""
+    return bool(fault.remains) or has_trait(fault.kind, Trait.WIPES_DISK)
 
 
 class KafkaClients:

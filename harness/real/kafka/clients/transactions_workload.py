@@ -7,6 +7,9 @@ and `clicks`. Each has a transactional id of its own.
 Some transactions abort, crash or pause. During a pause, client 0 may initialise the same id, as a replacement would.
 After a long pause, the worker's partitions belong to the others.
 
+On a cluster that Fencepost starts, some of Jepsen's transactions also write to a topic without replication, and stay
+open for a moment. One stopped broker takes such a partition offline, while the coordinator and the quorum go on.
+
 After the faults, the pipeline must commit an output, and each id commits once more. When all clients have done so,
 everything is read at read_committed.
 
@@ -33,12 +36,15 @@ from fencepost.model.kernel.randomness import Stream
 LEAST_CLIENTS = 3
 #: The operation at which a client waits until all others have reached it.
 BARRIER = "await-others"
+UNREPLICATED_TOPIC = "audit"
 _INPUT, _OUTPUT = TOPICS[:2]
 _WRITTEN = partitions_of(TOPICS[1:])
 _PIPELINE_GROUP, _OTHER_GROUP = GROUPS
 #: Of 100 transactions during the faults. Afterwards they only commit or abort.
 _ENDINGS = (("commit", 82), ("abort", 14), ("crash", 1), ("replaced", 2), ("long pause", 1))
 _REPLACED_AFTER_US, _SHORT_PAUSE_US, _LATE_US = 200_000, 1_500_000, 500_000
+#: How long a transaction stays open after its write to the unreplicated topic, so that a fault can come in between.
+_OPEN_US = 500_000
 #: How long the workers go on at the end if the pipeline has committed nothing since the faults.
 _RESUME_US = 60_000_000
 #: A transaction counts as this many of the operations of `--rate`. The slowest rate is `_LEAST_RATE`.
@@ -52,6 +58,7 @@ class TransactionsWorkload:
     max_poll_us: max.poll.interval.ms.
     isolation_level: of the consumers outside the pipeline.
     id_prefix: of the transactional ids.
+    has_unreplicated: there is a topic without replication.
     """
 
     def __init__(
@@ -63,7 +70,11 @@ class TransactionsWorkload:
         max_poll_us: int,
         isolation_level: str,
         id_prefix: str,
+        *,
+        has_unreplicated: bool = False,
     ) -> None:
+        self._unreplicated = [UNREPLICATED_TOPIC] if has_unreplicated else []
+        self._unreplicated_rng = Stream(seed, "unreplicated")
         self._rng = Stream(seed, "transactions")
         self._clients = clients
         self._times = times
@@ -74,7 +85,11 @@ class TransactionsWorkload:
 
     def operations(self, replication_factor: int, topic_config: dict[str, str]) -> Operations:
         """Return the operations, sorted by time."""
-        operations = [*topic_creations(TOPICS, 0, replication_factor, topic_config), *self._inputs()]
+        operations = [
+            *topic_creations(TOPICS, 0, replication_factor, topic_config),
+            *topic_creations(self._unreplicated, 0, 1, topic_config | {"min.insync.replicas": "1"}),
+            *self._inputs(),
+        ]
         for client in range(1, self._clients):
             operations += self._transactions(client)
         operations += [write | Op(client=0, insist=True) for write in late_writes([_INPUT], 1, self._times)]
@@ -122,10 +137,13 @@ class TransactionsWorkload:
     def _steps(self, client: int) -> list[TransactionStep]:
         if _is_worker(client):
             return []
-        return [
+        steps: list[TransactionStep] = [
             Poll() if self._rng.chance(1, 3) else Send(*self._rng.choice(_WRITTEN))
             for _ in range(self._rng.between(2, 5))
         ]
+        if self._unreplicated and self._unreplicated_rng.chance(1, 4):
+            steps += [Send(*self._unreplicated_rng.choice(partitions_of(self._unreplicated))), Flush(), Pause(_OPEN_US)]
+        return steps
 
     def _transaction(self, client: int) -> Op:
         consumer = (
@@ -158,7 +176,7 @@ class TransactionsWorkload:
             )
         yield from (Op(BARRIER, at_us=at_us + 1, client=client) for client in range(self._clients))
         reads = [
-            *committed_reads(partitions_of(TOPICS)),
+            *committed_reads(partitions_of([*TOPICS, *self._unreplicated])),
             *(
                 Op("final-offsets", group=group, partitions=partitions_of(topics), require_stable=True)
                 for group, topics in ((_PIPELINE_GROUP, [_INPUT]), (_OTHER_GROUP, TOPICS[1:]))

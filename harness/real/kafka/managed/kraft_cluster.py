@@ -19,6 +19,7 @@ from fencepost.harness.java.class_paths import jar_of
 from fencepost.harness.java.distributions import java_command
 from fencepost.harness.real.hosts.host import START_S, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.clients.transactions_workload import UNREPLICATED_TOPIC
 from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
@@ -106,6 +107,7 @@ class KafkaCluster(ObservedCluster):
     """Controllers 101, 102, ... and brokers 1, 2, ..., or nodes that are both.
 
     settings: what all nodes share.
+    topics: those whose leaders are observed, besides Kafka's own.
     """
 
     UNSUPPORTED: ClassVar[dict[str, str]] = {
@@ -128,6 +130,7 @@ class KafkaCluster(ObservedCluster):
         config: EffectiveConfig,
         producer: Mapping[str, str],
         consumer: Mapping[str, str],
+        topics: Sequence[str] = (*TOPICS, UNREPLICATED_TOPIC),
     ) -> None:
         super().__init__(sandbox, clock, WallRecorder(clock))
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
@@ -149,7 +152,7 @@ class KafkaCluster(ObservedCluster):
         self.observer = MetadataObserver(
             self.connector,
             self.recorder,
-            (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC, REMOTE_METADATA_TOPIC),
+            (*topics, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC, REMOTE_METADATA_TOPIC),
             self.on_zookeeper,
             voters,
         )

@@ -140,6 +140,7 @@ class KafkaTarget:
             as_configured=bool(self._producer),
             choice=self._choice,
             share_lock_us=int(self._settings.get(SHARE_LOCK, 0)) * 1_000,
+            has_own_servers=True,
         )
         self._load = work.load_header
         return KafkaClients(
