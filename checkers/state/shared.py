@@ -27,6 +27,7 @@ from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.settings import BrokerSettings
 from fencepost.checkers.state.syncs import Syncs
 from fencepost.checkers.state.timeline import Timeline
+from fencepost.checkers.state.topic_lives import TopicLives
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
@@ -57,6 +58,7 @@ class SharedState:
     transaction_logs: the transactions' records, markers and states in the logs.
     exchanges: the requests to coordinators, and their responses.
     requests: the deletions and unclean elections that administrators asked for.
+    lives: on a real cluster, the topics that have had each name.
     choices: the values of settings that were configured or requested.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
@@ -75,6 +77,7 @@ class SharedState:
         self.voters = VoterSets(header)
         self.settings = BrokerSettings(header, self.metadata)
         self.requests = AdminRequests(header, self.metadata, self.may_keep_mark)
+        self.lives = TopicLives(header, self.timeline, self.metadata)
         self.ledger = Ledger(
             header, self.metadata, self.settings, policy, self.voters.can_change, self.requests, self.timeline
         )

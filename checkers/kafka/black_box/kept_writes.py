@@ -161,8 +161,11 @@ class KeptWrites(BaseChecker):
         for invocation in self._open.values():
             if isinstance(invocation, _Writing):
                 self._note(_values_written(invocation), invocation, None)
-        # The deletion of a topic takes its offsets and its settings with it.
-        deleted = {place.topic for place in self._writes if self._may_be_deleted(place)}
+        deleted = {place.topic for place in self._writes if self.state.lives.lasting(place.topic) is None}
+        for place, writes in self._writes.items():
+            for write in writes:
+                if self._may_be_deleted(place, write.invocation.index):
+                    write.answer = None
         for place, (value, reading, read) in self._read.items():
             if place.topic not in deleted or isinstance(place, _Topic):
                 self._check_read(place, value, reading, read)
@@ -170,12 +173,21 @@ class KeptWrites(BaseChecker):
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"a write was not read back at the end: {unread[0]}{more}")
-        for sentence in self._balance.settle(self.claim_of(READABLE), lambda key, _: topic_of(key) in deleted):
+        for sentence in self._balance.settle(
+            self.claim_of(READABLE), lambda key, since: self._may_be_deleted(_Offset("", key), since)
+        ):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 
-    def _may_be_deleted(self, place: Place) -> bool:
-        return isinstance(place, _Topic) and any(write.value == _ABSENT for write in self._writes[place])
+    def _may_be_deleted(self, place: Place, invoked: int) -> bool:
+        """Whether a topic's deletion can have taken with it an offset or a setting that was written from this event on.
+
+        A coordinator deletes offsets when it learns of the deletion, which can be after the next creation.
+        """
+        if isinstance(place, _Topic):
+            return False
+        life = self.state.lives.lasting(place.topic)
+        return life is None or invoked < (life.known_from if isinstance(place, _Offset) else life.begin)
 
     def _is_unread(self, place: Place) -> bool:
         """Whether an offset or a setting has an acknowledged write, but the reads have omitted it."""

@@ -7,7 +7,9 @@ such a log if it was promised before that read began.
 
 *NoAckedRecordLost.* Records are counted by content, so two equal ones need two copies. A missing record is lost if the
 log is whole, goes past its offset, or has a record that was sent after its acknowledgement. Otherwise it cannot be
-checked: a new leader's high watermark may lag, and retention, DeleteRecords or compaction may have removed it.
+checked: a new leader's high watermark may lag, and retention, DeleteRecords or compaction may have removed it. On a
+real cluster that Fencepost has started, a record below the log start offset is lost unless a setting or a request
+explains that.
 """
 
 from collections import Counter
@@ -140,7 +142,7 @@ def _why_unchecked(missing: Missing, newest: int) -> str | None:
     log, offset, promise = missing.log, missing.offset, missing.send.promise
     assert promise is not None
     if (offset or 0) < log.start_offset:
-        return REMOVED
+        return None if missing.send in log.cut_off else REMOVED
     if (offset or 0) < log.compacted_below and (offset is None or log.batch_at(offset) is None):
         return COMPACTED
     is_passed = offset is not None and offset < log.end_offset
@@ -210,6 +212,8 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
 
 def _instead(missing: Missing) -> str:
     found = None if missing.offset is None else missing.log.record_at(missing.offset)
+    if missing.send in missing.log.cut_off:
+        return f"begins at offset {missing.log.start_offset}, which no setting or request explains"
     if found is None:
         return "does not have it"
     return f"has {found if missing.send.name is None else 'another record'} at that offset"

@@ -1,7 +1,7 @@
 """Reads the history of a real cluster, which has only what clients wrote and read.
 
 The verdict is UNKNOWN if a partition has gaps, or records that this run did not send. Markers leave gaps in a partition
-that transactions write to. A topic that a client asked to delete is checked with the operations that had ended before.
+that transactions write to. Each life of a re-created topic is checked with the operations that lie within it.
 An unclean election that an administrator requested may lose the records that are sent before all replicas are in sync.
 
 The base class collects each partition's `sends` (one for each record) and `reads`, and the `finals`: the reads of whole
@@ -10,22 +10,28 @@ send with a `promise` must be in the final read. Those checks call the `why_` me
 `self.gaps` are the reasons for UNKNOWN.
 """
 
+from dataclasses import replace
 from itertools import pairwise
 
 from fencepost.checkers.core.claims import Count
-from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
+from fencepost.checkers.kafka.log_starts import LogStarts
 from fencepost.checkers.policy.causes import DELETED_TOPIC, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.topic_lives import Life
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAIL, INVOKE, Event
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
+
+#: The invocation and the `ok` of some final reads.
+_Finals = list[tuple[Event, ev.FinalRead]]
 
 
 class RealReader(OperationReader):
@@ -36,48 +42,78 @@ class RealReader(OperationReader):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: process -> its open request; the requests for deletions that have not failed
-        self._asking: dict[int | None, Event] = {}
-        self._requests: list[Event] = []
+        #: The sends to topics that have not been deleted since.
+        self._lasting: set[Send] = set()
         self._leaders: dict[str, list[ev.LeaderStart | ev.LeaderSeen]] = {}
 
     @handles()
     def _on_leader(self, event: ev.LeaderSeen) -> None:
         self._leaders.setdefault(event.key, []).append(event)
 
-    @handles()
-    def _on_request(self, event: ev.DeleteTopic) -> None:
-        if event.type == INVOKE:
-            self._asking[event.process] = event
-            self._requests.append(event)
-        elif (request := self._asking.pop(event.process, None)) is not None and event.type == FAIL:
-            self._requests.remove(request)
-
     def finish(self) -> list[Partition]:
         keys = {*self.sends, *self.reads, *(read.key for _, read in self.finals)}
-        return [self._partition(key) for key in sorted(keys)]
+        return [self._partition(key, life) for key in sorted(keys) for life in self.state.lives.of(topic_of(key))]
 
-    def _partition(self, key: str) -> Partition:
-        partition = Partition(key, leaders=self._leaders.get(key, []))
-        deletion = next((request for request in self._requests if request.key == partition.topic), None)
-        partition.is_deleted = deletion is not None
-        end = NEVER if deletion is None else deletion.index
-        partition.sends = [send for send in self.sends.get(key, ()) if send.sent.index < end]
-        partition.reads = [read for read in self.reads.get(key, ()) if read.answer.index < end]
+    def _partition(self, key: str, life: Life) -> Partition:
+        leaders = [leader for leader in self._leaders.get(key, ()) if life.asked < leader.index < life.end]
+        partition = Partition(key, topic_id=life.begin, leaders=leaders, is_deleted=life.is_deleted)
+        sends = [send for send in self.sends.get(key, ()) if send.sent.index < life.end]
+        reads = [read for read in self.reads.get(key, ()) if life.has(read.asked) and life.has(read.answer)]
+        finals = [
+            (asked, read) for asked, read in self.finals if read.key == key and life.has(asked) and life.has(read)
+        ]
+        if not life.is_first:
+            sends, reads, finals = self._without_predecessors(partition, life, sends, reads, finals)
+        partition.sends, partition.reads = [_within(send, life) for send in sends], reads
         for send in partition.sends:
-            if send.answer is not None and send.answer.index > end:
-                send.answer = None
             if send.is_acknowledged and send.acks in self.promised_acks and not send.is_transactional:
                 send.promise = send.answer
-        sends = {send.records[0]: send for send in partition.sends}
-        logs = [final_log(asked, read, sends) for asked, read in self.finals if read.key == key and read.index < end]
+        by_record = {send.records[0]: send for send in partition.sends}
+        logs = [final_log(asked, read, by_record) for asked, read in finals]
         # Of each isolation level, only the last read counts.
         last = {log.is_read_committed: log for log in logs}
         partition.finals = [log for log in logs if log in last.values()]
         partition.log = logs[-1] if logs else None
+        for log in partition.finals:
+            log.cut_off = self._cut_off(partition, life, log)
         if not partition.is_deleted:
+            self._lasting.update(partition.sends)
             self._check_completeness(partition)
         return partition
+
+    def _without_predecessors(
+        self, partition: Partition, life: Life, sends: list[Send], reads: list[Read], finals: _Finals
+    ) -> tuple[list[Send], list[Read], _Finals]:
+        """Leave out the sends and reads of a re-created topic that can have reached one of its predecessors."""
+        predecessor = [one for one in self.state.lives.of(partition.topic) if one.end < life.begin][-1]
+        gone = {send.records[0] for send in sends if _within(send, Life(end=predecessor.end)).is_acknowledged}
+        stale = [read for _, read in finals if any(record in gone for _, record in read.records)]
+        if not partition.is_deleted:
+            returned = {record for read in stale for _, record in read.records} & gone
+            self._gap(len(returned), f"of a deleted topic in the final read of {partition.key}")
+        finals = [(asked, read) for asked, read in finals if read not in stale]
+        kept = {record for _, read in finals for _, record in read.records}
+        doubtful = _maybe_in_predecessor(sends, predecessor, life)
+        if finals and not partition.is_deleted:
+            missing = [send for send in doubtful if send.records[0] not in kept and send.acks in self.promised_acks]
+            self._gap(
+                len(missing), f"missing from {partition.key}, which its deleted predecessor may have acknowledged"
+            )
+        own = [send for send in sends if send.records[0] in kept or (life.has(send.sent) and send not in doubtful)]
+        others = {send.records[0] for send in sends} - {send.records[0] for send in own if life.has(send.sent)}
+        final_answers = {read.index for _, read in finals}
+        return (
+            own,
+            [read for read in reads if read.answer.index in final_answers or others.isdisjoint(read.records)],
+            finals,
+        )
+
+    def _cut_off(self, partition: Partition, life: Life, log: Log) -> frozenset[Send]:
+        below = [send for send in partition.sends if send.offset is not None and send.offset < log.start_offset]
+        if not below:
+            return frozenset()
+        starts = LogStarts(self.header, self.state, partition.key, life)
+        return frozenset(send for send in below if not starts.may_have_removed(send.sent, send.offset or 0, log.event))
 
     def _check_completeness(self, partition: Partition) -> None:
         self._gap(len(self.unsent(partition.key)), f"read from {partition.key} that no client of this run sent there")
@@ -103,7 +139,7 @@ class RealReader(OperationReader):
             self.gaps.append(f"{count(records, 'record')} {words}")
 
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
-        if any(request.key == Partition(key).topic for request in self._requests):
+        if send not in self._lasting:
             return Absence(Count.NOT_READ, DELETED_TOPIC)
         return super().why_absent(key, send, read)
 
@@ -130,3 +166,33 @@ class RealReader(OperationReader):
         return Cause(
             setting=setting_behind_loss(self.header, self.state.timeline, partition.key, acks=acks, sent_us=sent_us)
         )
+
+
+def _within(send: Send, life: Life) -> Send:
+    """Return the send as a life sees it. One that overlaps its creation or its deletion is indeterminate."""
+    if life.has(send.sent) and (send.answer is None or life.has(send.answer)):
+        return send
+    return replace(send, answer=None, promise=None, offset=None, channel=None)
+
+
+def _maybe_in_predecessor(sends: list[Send], predecessor: Life, life: Life) -> set[Send]:
+    """Return the sends of a re-created topic that a broker with old metadata may have appended to the deleted one.
+
+    Their offsets continue the old log. A producer that has written to the new log does not go back.
+    """
+    old = [_within(send, predecessor) for send in sends if predecessor.has(send.sent)]
+    least = max((send.offset for send in old if send.offset is not None and send.acks == ACKS_ALL), default=-1)
+    most = sum(predecessor.asked < send.sent.index < life.begin for send in sends)
+    has_markers = any(send.is_transactional for send in sends)
+    doubtful: set[Send] = set()
+    arrived: set[int | None] = set()
+    for send in sends:
+        if not life.begin < send.sent.index < life.known_from or send.sent.process in arrived:
+            continue
+        if send.offset is not None and least < send.offset and (send.offset <= most or has_markers):
+            doubtful.add(send)
+        elif send.offset is not None:
+            arrived.add(send.sent.process)
+            continue
+        most += 1
+    return doubtful

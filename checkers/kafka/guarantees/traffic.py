@@ -113,6 +113,7 @@ class Log:
     broker: the one whose log it is, if it was not read by a client.
     expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
     forked: the offsets that `batches` leaves out, because the replicas may differ there.
+    cut_off: the sends below `start_offset` whose removal no setting or request explains.
     """
 
     batches: Sequence[Batch]
@@ -128,6 +129,7 @@ class Log:
     expired_below: int = 0
     broker: int | None = None
     forked: frozenset[int] = frozenset()
+    cut_off: frozenset[Send] = frozenset()
 
     @property
     def end_offset(self) -> int:

@@ -31,6 +31,7 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
+from fencepost.checkers.kafka.log_starts import LogStarts
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC
 from fencepost.checkers.state.shared import SharedState
@@ -40,6 +41,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -90,7 +92,7 @@ class TransactionReads(TransactionChecker):
         self._check_skips(visible)
         for transaction in history.all:
             self._check_atomicity(transaction, visible)
-        if self.is_real and self._unchecked:
+        if self._unchecked:
             self.gap(
                 f"no final read covers {count(len(self._unchecked), 'record')} of committed transactions, such "
                 f"as {self._unchecked[0]}"
@@ -180,6 +182,8 @@ class TransactionReads(TransactionChecker):
 
     def _log_of(self, read: Read) -> str | None:
         """Name the log that was read. None if its topic was created again, and the records fit both logs or none."""
+        if self.is_real:
+            return self._real_log_of(read)
         ledger = self.state.ledger
         logs = {partition.name for partition in ledger.partitions.values() if partition.key == read.partition}
         if len(logs) < 2:
@@ -187,6 +191,39 @@ class TransactionReads(TransactionChecker):
         for offset, record in read.records:
             logs &= {each.name for each, entry in ledger.written(read.partition, record) if entry.offset == offset}
         return min(logs) if len(logs) == 1 else None
+
+    def _real_log_of(self, read: Read) -> str | None:
+        first, *later = self.state.lives.of(topic_of(read.partition))
+        if first.has(read.event):
+            return read.partition
+        history = self.state.transactions
+        sent = [
+            history.writers[record].invocation if record in history.writers else history.plain.get(record)
+            for _, record in read.records
+        ]
+        for life in later:
+            if life.has(read.event) and all(event and event.index > life.known_from for event in sent):
+                return f"{read.partition}/{life.begin}"
+        return None
+
+    def _is_missing_on_real_brokers(
+        self, transaction: Transaction, partition: str, record: str, offset: int | None
+    ) -> bool:
+        """Decide on a committed record that the final read lacks. If it is not lost, note why it is unchecked."""
+        life, sent = self.state.lives.lasting(topic_of(partition)), transaction.invocation
+        if life is None or not life.has(sent):
+            self.withdraw(ATOMICITY, DELETED_TOPIC)
+            return False
+        final = self.state.transactions.final_reads.get(partition)
+        if final is not None and life.has(final.call.invocation) and sent.index > life.known_from:
+            if _covers(final, transaction, offset):
+                return True
+            if offset is not None and 0 <= offset < final.start:
+                starts = LogStarts(self.header, self.state, partition, life)
+                if not starts.may_have_removed(sent, offset, final.call.completion):
+                    return True
+        self._unchecked.append(record)
+        return False
 
     def _was_deleted(self, partition: str, record: str) -> bool:
         """Whether the record was written to a topic that has been deleted since."""
@@ -218,12 +255,14 @@ class TransactionReads(TransactionChecker):
             final = finals.get(partition)
             if final is not None and record in final.offsets:
                 continue
-            if final is None or not _covers(final, transaction, offset):
-                self._unchecked.append(record)
-            elif self._was_deleted(partition, record):
-                self.withdraw(ATOMICITY, DELETED_TOPIC)
-            else:
-                missing.append((partition, record, final))
+            if self.is_real:
+                if self._is_missing_on_real_brokers(transaction, partition, record, offset):
+                    missing.append((partition, record, finals[partition]))
+            elif final is not None and _covers(final, transaction, offset):
+                if self._was_deleted(partition, record):
+                    self.withdraw(ATOMICITY, DELETED_TOPIC)
+                else:
+                    missing.append((partition, record, final))
         if not missing:
             return
         partition, record, final = missing[0]
