@@ -148,6 +148,8 @@ class Op(_GivenFields):
     #: The bytes of filler in each record, and their compression.
     sizes: Sequence[int] = ()
     codec: str = ""
+    #: A poll waits until it has joined its group. Each next poll then returns this many records, if they come in time.
+    awaited: Sequence[int] | None = None
     #: Chooses the acknowledgements of a share group's member.
     seed: int = 0
     #: A share group is drained when nothing has come for so long.

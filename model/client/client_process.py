@@ -78,6 +78,8 @@ class ClientProcess(Node):
         self.stream = simulation.streams(f"client {index}")
         self.begun: dict[str, int] = {}
         self.busy_until_us = 0
+        #: The beginning and the end of each pause in a transaction. The history does not show them.
+        self.pauses: list[tuple[int, int]] = []
         self.has_finished = False
         self.composer = Composer()
         self.controller_addresses: dict[int, str] = {}

@@ -77,6 +77,8 @@ def read_real_run(run_directory: Path) -> RealRun:
             f"{run_directory}: a run of {stored['target']} alone; the model's clients are Kafka's, so "
             "only runs of `fencepost real kafka` can be compared"
         )
+    if "workload" in stored:
+        raise InputError(f"{run_directory}: it has followed its own simulation already; its verdict has the comparison")
     history = read_history(run_file(run_directory, HISTORY))
     header = history.header
     if not header.properties:

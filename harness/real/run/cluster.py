@@ -22,14 +22,14 @@ from fencepost.harness.real.network import packet_delay, resets
 from fencepost.harness.real.network.links import Links
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
+from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_SERVERS
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 
 _LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
 _SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
 _NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
-_SIMULATION_ONLY = "only the simulation can inject this fault"
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
 #: How often a server that exits is started again after the heal.
@@ -60,10 +60,7 @@ class RealCluster:
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.
     NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it is not supported. A subclass may add and remove entries.
-    UNSUPPORTED: ClassVar[dict[str, str]] = {
-        **dict.fromkeys(kinds_with(Trait.SIMULATION_ONLY), _SIMULATION_ONLY),
-        **dict.fromkeys(kinds_with(Trait.FAILS_LOG_DIRECTORY), "real brokers run with one log directory"),
-    }
+    UNSUPPORTED: ClassVar[dict[str, str]] = dict(NOT_ON_SERVERS)
 
     def __init__(self, sandbox: Sandbox, clock: WallClock, recorder: WallRecorder) -> None:
         self.sandbox = sandbox

@@ -169,7 +169,7 @@ class _Phases:
     def wait_for_heal(self) -> None:
         """Wait for the end of the fault period. Return without a heal if the clients end, or if it is too late."""
         if isinstance(self._clients, ScriptedClients):
-            self._watch.begin("reproducing the flaw")
+            self._watch.begin("taking the steps")
         else:
             self._watch.begin("injecting faults", "seconds", self._duration_us / 1_000_000)
         self._wait(self._is_fault_period_over, self._duration_us)
@@ -264,7 +264,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         host.kill()
     begun = dict(cluster.recorder.begun)  # first, because a client that hangs may still add events
     events = list(cluster.recorder.events)  # a client that did not stop may still write
-    if spec.is_reproduction:
+    if spec.is_directed:
         heal = next((event for event in events if event.f == "heal"), events[-1])
         spec = replace(spec, duration_us=round(heal.time_us, -5))
     whole = Header(

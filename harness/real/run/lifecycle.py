@@ -30,7 +30,7 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
-from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US
+from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.simulation.spec_validation import check_duration
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.event import Event
@@ -92,6 +92,8 @@ class RunRequest(NamedTuple):
 
     faults: those of a schedule, or None to generate the kinds of `selection`.
     is_one_of_many: it belongs to a campaign, which shows the progress, and needs each named kind only in some run.
+    written: the spec whose workload and faults the target follows. The duration is then only a limit.
+    notes: what the user must know about the schedule.
     """
 
     seed: int
@@ -100,6 +102,8 @@ class RunRequest(NamedTuple):
     selection: str = "all"
     excuses: bool = True
     is_one_of_many: bool = False
+    written: RunSpec | None = None
+    notes: tuple[str, ...] = ()
 
 
 class RealReport(NamedTuple):
@@ -108,16 +112,22 @@ class RealReport(NamedTuple):
     figures: the lines to print with the verdict, by label.
     phases: those of an upgrade.
     left_behind: what could not be removed from the user's cluster.
+    notes: those of the request.
     """
 
     report: RunReport
     figures: dict[str, list[str]]
     phases: Sequence[PhaseCounts]
     left_behind: Sequence[str]
+    notes: Sequence[str] = ()
 
     def campaign_data(self) -> dict[str, Any]:
         """Return the fields that a campaign's JSON has for each seed."""
-        return {"phases": list(map(asdict, self.phases)), "left_behind": list(self.left_behind)}
+        return {
+            "phases": list(map(asdict, self.phases)),
+            "left_behind": list(self.left_behind),
+            "schedule_notes": list(self.notes),
+        }
 
     def to_data(self) -> dict[str, Any]:
         """Return the output of `--json`."""
@@ -181,6 +191,7 @@ def real_run(
             faults = [parse_fault(fault, "generated") for fault in target.generate_schedule(seed, duration_us, kinds)]
         faults = occurrences(faults, partial(Stream, seed), duration_us)
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
+        spec = replace(spec, written=request.written and replace(request.written, seed=seed))
         announce(cluster, spec)
         with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:
             clients = target.clients(cluster, spec)
@@ -197,7 +208,12 @@ def real_run(
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)
         report = _stored(target, cluster, result, store, stored_name(result))
-        yield result, RealReport(report, target.figures(result.header, result.events), phases_in(result.events), left)
+        yield (
+            result,
+            RealReport(
+                report, target.figures(result.header, result.events), phases_in(result.events), left, request.notes
+            ),
+        )
     warn_unstored([report.unstored, "interrupted" if interrupted.is_set() else None])
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
-from fencepost.histories.vocabulary import MARKS
+from fencepost.histories.vocabulary import MARKS, Injected
 
 
 class WallClock:
@@ -109,6 +109,14 @@ class WallRecorder(Recorder):
         """Set why a fault did not happen, or None if it did. Its event is recorded before that is known."""
         with self._lock:
             self.events[index] = self.events[index]._replace(error=error)
+
+    def amend_duration(self, fault: int) -> None:
+        """Let the fault at this position of the schedule last until now at most. Its events only had a limit."""
+        with self._lock:
+            for index, event in enumerate(self.events):
+                if isinstance(event, Injected) and event.fault == fault:
+                    duration_us = min(event.duration_us, self._clock.elapsed_us - event.time_us)
+                    self.events[index] = event._replace(value={**event.value, "duration_us": duration_us})
 
     def observe(
         self,

@@ -19,6 +19,7 @@ from fencepost.harness.results.report.picture import explained_violations, pictu
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.loading import load_run
+from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.report import RunReport
@@ -226,6 +227,7 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
             f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}"
             + plugin_options(plugins_in(run.header), kafka_code_in(run.header)),
+            *filter(None, [real_command(run.directory, _shown(run.directory)) if report.violations else None]),
         ]
     )
 

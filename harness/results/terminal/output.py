@@ -25,6 +25,7 @@ from fencepost.harness.results.analysis.outages.totals import (
     scale_notes,
     start_notes,
 )
+from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
@@ -255,12 +256,14 @@ def add_caveats(screen: Screen, verdict: Verdict, label: str, lines: Iterable[st
 
 
 def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, has_failed: bool) -> None:
-    """Add the command that replays a run, and for a failure the debugger's command and the report."""
+    """Add the command that replays a run, and for a failure those for the debugger and real brokers, and the report."""
     if run_directory is not None and shlex.quote(str(run_directory)) not in replay:
         screen.path("stored", run_directory)
     screen.command("replay", replay)
     if has_failed and debug_line(replay) != replay:
         screen.command("debug", debug_line(replay))
+        if run_directory is not None and (real := real_command(Path(run_directory))) is not None:
+            screen.command("confirm", real)
     if (path := report_file(run_directory)) is not None:
         screen.path("report", path)
 

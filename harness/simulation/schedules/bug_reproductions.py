@@ -14,13 +14,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
+from fencepost.harness.simulation.schedules.schedule_file import asked, own_duration_us, read_schedule
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.store import read_json
-from fencepost.histories.text.durations import read_duration
-from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.catalogue import all_bugs, find_bug
 
 FOLDER = Path(__file__).with_name("bugs")
 _DESCRIPTION_FIELDS = ("about", "fix")
@@ -38,16 +37,17 @@ class BugReproduction:
     @property
     def run_without_bug(self) -> RunSpec:
         """The same run without the bug, but with the settings that the bug needs."""
-        (bug_id,) = self.run.bugs
-        bug = all_bugs()[bug_id]
+        return without_bugs(self.run)
+
+
+def without_bugs(spec: RunSpec) -> RunSpec:
+    """Return the spec with its bugs switched off, but with the settings that they need."""
+    properties, consumer_properties = spec.properties, spec.consumer_properties
+    for bug in (find_bug(bug_id, spec.mode) for bug_id in spec.bugs):
         # A bug without patches to the model's code consists only of its settings, so those must go too.
-        needed = dict(bug.kafka_config) if bug.patches else {}
-        return replace(
-            self.run,
-            bugs=(),
-            properties={**needed, **self.run.properties},
-            consumer_properties={**dict(bug.consumer_properties), **self.run.consumer_properties},
-        )
+        properties = {**(dict(bug.kafka_config) if bug.patches else {}), **properties}
+        consumer_properties = {**dict(bug.consumer_properties), **consumer_properties}
+    return replace(spec, bugs=(), properties=properties, consumer_properties=consumer_properties)
 
 
 def bug_reproduction(bug_id: str) -> BugReproduction:
@@ -58,10 +58,16 @@ def bug_reproduction(bug_id: str) -> BugReproduction:
 
 def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> BugReproduction:
     """Read a reproduction. Raises InputError if its run is invalid."""
+    run = scenario_from_data(data, [bug_id], where)
+    return BugReproduction(data["about"], all_bugs()[bug_id].versions, data["fix"], run)
+
+
+def scenario_from_data(data: dict[str, Any], bugs: list[str], where: str) -> RunSpec:
+    """Read the run of a reproduction, with these bugs switched on. Raises InputError if it is invalid."""
     spec = {name: value for name, value in data.items() if name not in _DESCRIPTION_FIELDS}
-    spec["duration_us"] = read_duration(spec.pop("duration"))
+    spec["duration_us"] = own_duration_us(data, where)
+    del spec["duration"]
     # `asked` marks the faults as required: they are injected even if they destroy data.
     spec["faults"] = asked(read_schedule(data, where), where)
     spec["workload"] = read_workload(data["workload"], where)
-    run = spec_from_data({"seed": 1, "bugs": [bug_id], **spec}, where)
-    return BugReproduction(data["about"], all_bugs()[bug_id].versions, data["fix"], run)
+    return spec_from_data({"seed": 1, "bugs": bugs, **spec}, where)

@@ -209,6 +209,7 @@ class TransactionalApplication:
                 transaction.is_flushing = transaction.waiting > 0
                 return transaction.is_flushing
             case Pause(time_us):
+                self._client.pauses.append((self._client.now_us, self._client.now_us + time_us))
                 self._client.schedule(time_us, self._continue, None, transaction)
             case Poll():
                 self._poll(transaction)

@@ -149,8 +149,11 @@ def request_of(options: WorkloadOptions) -> "RunRequest":
     return request._replace(selection=options.faults, excuses=not options.no_excuses)
 
 
-def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
-    """Run the test, store it and print the verdict. Return the exit code."""
+def run_and_report(target: "RealTarget", options: WorkloadOptions, request: "RunRequest | None" = None) -> int:
+    """Run the test, store it and print the verdict. Return the exit code.
+
+    request: instead of the one that the options make.
+    """
     from fencepost.harness.real.run.lifecycle import real_run
     from fencepost.harness.results.runs.report import StoredAt
     from fencepost.harness.results.terminal import output
@@ -158,7 +161,7 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.results.terminal.summary import summary_of
 
-    request = request_of(options)
+    request = request or request_of(options)
     remove_junit(options.junit)
     setup, began = Screen(verbose=options.verbose), time.monotonic()
     with real_run(target, request, options.store, partial(_add_setup, setup, target)) as (result, real):
@@ -171,7 +174,7 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions) -> int:
             if result.header.upgrade_to is not None:
                 path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
                 setup.listed("upgrade", [path, *(phase.words for phase in real.phases)], hang=2)
-            output.print_run(result, report, options.verbose, setup=setup, figures=real.figures)
+            output.print_run(result, report, options.verbose, warnings=real.notes, setup=setup, figures=real.figures)
     case = case_of(result.spec.name, report, replay, time.monotonic() - began)
     write_junit(options.junit, "real", lambda: [case], summary_of(report))
     return EXIT_CODES[report.verdict]
@@ -215,7 +218,7 @@ def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", s
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
-    if not spec.is_reproduction:
+    if not spec.is_directed:
         for kind in kinds_of(target.kinds_mode):
             why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
             if why is not None and why != cluster.NOT_APPLICABLE:

@@ -1,8 +1,9 @@
 """`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one.
 
-The options choose one of three targets: brokers that are started here (`_managed`), a cluster that runs already
-(`_existing`, with `--bootstrap-server`), or the scripted reproduction of a flaw (`--flaw`). The first two are returned
-as a function that makes the target, because a campaign makes a new one for each run, in another process.
+The options choose one of four targets: brokers that are started here (`_managed`), the same for a schedule with a
+workload (`_written`), a cluster that runs already (`_existing`, with `--bootstrap-server`), or the scripted
+reproduction of a flaw (`--flaw`). The first three are returned as a function that makes the target, because a campaign
+makes a new one for each run, in another process.
 """
 
 import os
@@ -38,8 +39,9 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
+    from fencepost.harness.cli.commands.real.written import WrittenSchedule
     from fencepost.harness.real.kafka.clients.choice import ClientChoice
-    from fencepost.harness.real.run.lifecycle import RealTarget
+    from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
     from fencepost.harness.run_options.configuration_files import Configuration
 
 #: The default release for each mode.
@@ -127,6 +129,7 @@ def kafka(options: RealKafkaOptions) -> int:
     fencepost real kafka --runs 10 --until-failure
     fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
     fencepost real kafka --workload transactions
+    fencepost real kafka --schedule my-schedule.json --controllers 1
     fencepost real kafka --mode zk --faults kill,isolate
     fencepost real kafka --bootstrap-server localhost:9092
 
@@ -140,16 +143,64 @@ def kafka(options: RealKafkaOptions) -> int:
     is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
     if not is_campaign:
         refuse([option.name for option in REAL_CAMPAIGN], "use it with --runs or --time-limit")
+    make_target, request = _planned(options)
+    if not is_campaign:
+        return run_and_report(make_target(), options, request)
+    from fencepost.harness.cli.commands.real.campaign import run_and_print
+
+    remark(*request.notes)
+    if request.written is not None:  # without one of its faults, it would be another simulation
+        options = replace(options, shrinks=False)
+    return run_and_print(make_target, request, options, starts_servers=options.bootstrap_server is None)
+
+
+def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
+    """Return a factory for the target, and what to run on it. Raises InputError."""
+    from fencepost.harness.cli.commands.real.written import CannotFollow, Origin, written_schedule
+
+    notes: tuple[str, ...] = ()
+    if (schedule := written_schedule(options.schedule)) is not None:
+        try:
+            return _written(options, schedule)
+        except CannotFollow as refusal:
+            if schedule.origin is not Origin.SIMULATED_RUN:
+                raise
+            notes = (f"{schedule.name}: only its faults are used, without its workload and settings: {refusal.why}",)
     if options.bootstrap_server is None:
         make_target, duration_us = _managed(options)
         options = replace(options, duration=duration_us)
     else:
         make_target = _existing(options, options.bootstrap_server)
-    if not is_campaign:
-        return run_and_report(make_target(), options)
-    from fencepost.harness.cli.commands.real.campaign import run_and_print
+    return make_target, request_of(options)._replace(notes=notes)
 
-    return run_and_print(make_target, request_of(options), options, starts_servers=options.bootstrap_server is None)
+
+def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[partial[Any], RunRequest]":
+    """Like `_planned`, for a schedule with a workload."""
+    from fencepost.harness.cli.commands.real.written import as_simulated
+    from fencepost.harness.java.class_paths import release_of
+    from fencepost.harness.real.kafka.clients.choice import require_librdkafka
+    from fencepost.harness.real.run.lifecycle import RunRequest
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.simulation.spec.as_released import exact_release
+
+    schedule.check_options()
+    refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
+    refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
+    check_store(options.store)
+    spec, unmodelled = schedule.spec(as_simulated(options))
+    if spec.release is not None and not (options.kafka_version or options.kafka_home or os.environ.get("KAFKA_HOME")):
+        options = replace(options, kafka_version=exact_release(spec))
+    if options.kafka_version is not None:
+        schedule.on_release(spec, _with_patch(options.kafka_version))  # only to refuse it before a download
+    class_path = class_path_for(options, "kraft")
+    spec = schedule.on_release(spec, release_of(class_path))
+    require_librdkafka()
+    from fencepost.harness.real.kafka.written.target import WrittenTarget, fault_period_limit_us
+
+    make_target = partial(
+        WrittenTarget, written=spec, class_path=class_path, unmodelled=unmodelled, setup=stored_setup()
+    )
+    return make_target, RunRequest(spec.seed, fault_period_limit_us(spec), [], excuses=spec.excuses, written=spec)
 
 
 def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":

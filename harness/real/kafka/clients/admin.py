@@ -21,16 +21,18 @@ from kafka.admin import (
     ResourceType,
 )
 from kafka.errors import for_code
-from kafka.protocol.admin import DescribeConfigsRequest
+from kafka.protocol.admin import DescribeConfigsRequest, IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import MetadataRequest
 
 from fencepost.harness.real.kafka.clients.consumer import parse_partition
 from fencepost.harness.real.kafka.connection.connector import Connector, send
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of, raise_first_error
+from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 
 _PREFERRED, _UNCLEAN = 0, 1
+_SET, _DELETE = 0, 1
 #: After these errors the client is closed, because the library would keep using its cached coordinator or controller.
 _OUTDATED = (
     errors.NOT_COORDINATOR,
@@ -57,6 +59,8 @@ class AdminOperations:
             "delete-topic": self._delete_topic,
             "alter-config": self._alter_config,
             "alter-group-config": partial(self._alter_config, scope="group"),
+            "alter-broker-config": self._alter_broker_config,
+            "delete-records": self._delete_records,
             "describe-config": self._describe_config,
             "create-acl": self._create_acl,
             "delete-acl": self._delete_acl,
@@ -102,15 +106,10 @@ class AdminOperations:
     # --- topics -----------------------------------------------------------------------------------------------------
 
     def _create_topic(self, operation: Op) -> dict[str, Any]:
+        size = {"num_partitions": operation.partition_count, "replication_factor": operation.replication_factor}
+        layout = {"assignments": dict(enumerate(operation.assignments))} if operation.assignments else size
         answer = self.client.create_topics(
-            {
-                operation.key: {
-                    "num_partitions": operation.partition_count,
-                    "replication_factor": operation.replication_factor,
-                    "configs": operation.configs,
-                }
-            },
-            raise_errors=False,
+            {operation.key: {**layout, "configs": operation.configs}}, raise_errors=False
         )
         (topic,) = answer["topics"]
         raise_first_error([for_code(topic["error_code"])])
@@ -130,6 +129,10 @@ class AdminOperations:
                 if not topic.get("is_internal") and topic["name"].startswith(self._prefix)
             }
         }
+
+    def _delete_records(self, operation: Op) -> dict[str, Any]:
+        place = parse_partition(f"{operation.topic}-{operation.partition}")
+        return {"low_watermark": self.client.delete_records({place: operation.offset})[place]["low_watermark"]}
 
     def _elect_leader(self, operation: Op) -> dict[str, Any]:
         place = parse_partition(operation.key)
@@ -164,6 +167,16 @@ class AdminOperations:
         answer = self.client.alter_configs([resource], raise_on_unknown=False)[scope][operation.key]
         code = re.match(r"\[Error (-?\d+)\]", answer)  # the library returns errors as text here
         raise_first_error([for_code(int(code[1]))] if code else [])
+        return {}
+
+    def _alter_broker_config(self, operation: Op) -> dict[str, Any]:
+        """Change one broker's setting, which that broker must validate, or the default of all."""
+        is_default = operation.key == ALL_BROKERS
+        change = (operation.name, _DELETE if operation.value is None else _SET, operation.value)
+        resource = (ConfigResourceType.BROKER, "" if is_default else operation.key, [change])
+        request = IncrementalAlterConfigsRequest(resources=[resource], validate_only=False)
+        answer = send(self.client, request, None if is_default else int(operation.key))
+        raise_first_error(for_code(response.error_code) for response in answer.responses)
         return {}
 
     def _describe_config(self, operation: Op) -> dict[str, Any]:

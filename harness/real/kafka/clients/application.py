@@ -26,7 +26,7 @@ from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.vocabulary import Txn
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import (
@@ -101,6 +101,15 @@ class Application:
 
         self._share_member = self._share_member or ShareMember(self._connector, self._process, self._stopping)
         return self._share_member
+
+    @property
+    def last_completion(self) -> Event | None:
+        """The event with which the client's last operation has ended."""
+        return self._process.last_completion
+
+    def is_administration(self, operation: Op) -> bool:
+        """Whether the admin client sends the operation."""
+        return operation.f in self._admin.operations and not self._is_read_by_librdkafka(operation)
 
     def run_all(self, operations: Sequence[Op]) -> None:
         """Run the operations, each at its time."""
@@ -188,7 +197,11 @@ class Application:
             return f"{operation.topic}-{operation.partition}", value
         if f == "poll":
             instance = {"instance": operation.instance} if operation.instance else {}
-            return None, {"group": operation.group, **instance, **_isolation(self._connector.isolation_level)}
+            return None, {
+                "group": operation.group,
+                **instance,
+                **_isolation(operation.isolation_level or self._connector.isolation_level),
+            }
         if f == "subscribe":
             return operation.group, {"topics": list(operation.topics)}
         if f == "commit-offsets":
@@ -201,6 +214,8 @@ class Application:
             }
         if f == "describe-group":
             return operation.group, {}
+        if f == "delete-records":
+            return f"{operation.topic}-{operation.partition}", {"offset": operation.offset}
         return operation.key or None, operation.without(*_WORKLOAD_FIELDS).to_data()
 
     def _answer(self, operation: Op, value: dict[str, Any]) -> Answer:

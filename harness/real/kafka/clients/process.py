@@ -7,7 +7,7 @@ so the client goes on under a new process id.
 from typing import Any
 
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.histories.event import INFO
+from fencepost.histories.event import INFO, INVOKE, Event
 
 
 class ClientProcess:
@@ -22,6 +22,7 @@ class ClientProcess:
         self._clock = clock
         self._recorder = recorder
         self._records = 0
+        self.last_completion: Event | None = None
 
     @property
     def now_us(self) -> int:
@@ -53,5 +54,7 @@ class ClientProcess:
             error=error,
             epochs=epochs,
         )
+        if type_ != INVOKE:
+            self.last_completion = next(event for event in reversed(self._recorder.events) if event.process == self._id)
         if type_ == INFO:
             self._id += self._clients

@@ -27,7 +27,7 @@ _LAST_WAIT_S = 5.0
 
 
 class ProducerOperations:
-    """Runs the operation `produce`: {topic, partition, acks, idempotent}, and for the load {sizes, codec}.
+    """Runs the operation `produce`: {topic, partition, count, acks, idempotent}, and for the load {sizes, codec}.
 
     stopping: set when the run ends.
     """
@@ -109,8 +109,8 @@ class ProducerOperations:
 
 
 def sizes_of(operation: Op) -> list[int]:
-    """Return the bytes of filler in each record of a `produce`. Outside the load, it has one record without filler."""
-    return list(operation.sizes or [0])
+    """Return the bytes of filler in each record of a `produce`. Outside the load, its records have none."""
+    return list(operation.sizes or [0] * operation.count)
 
 
 def _close(producer: KafkaProducer) -> None:

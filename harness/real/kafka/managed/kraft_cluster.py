@@ -23,13 +23,13 @@ from fencepost.harness.real.kafka.clients.transactions_workload import UNREPLICA
 from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
-from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
+from fencepost.harness.real.kafka.observation.metadata_log import OF_TOPICS, MetadataLog, RecordKinds
 from fencepost.harness.real.kafka.observation.observer import MetadataObserver
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_BROKERS
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -108,14 +108,13 @@ class KafkaCluster(ObservedCluster):
 
     settings: what all nodes share.
     topics: those whose leaders are observed, besides Kafka's own.
+    features: the levels that differ from those of a new cluster.
     """
 
     UNSUPPORTED: ClassVar[dict[str, str]] = {
         **RealCluster.UNSUPPORTED,
         **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items() if kind.modes == ("zk",)},
-        "power-loss": "Kafka may lose unsynced data, and real brokers do not report which",
-        **dict.fromkeys(kinds_with(Trait.CHANGES_BROKERS), "brokers are neither added nor removed here"),
-        **dict.fromkeys(kinds_with(Trait.CHANGES_VOTERS), "the voters do not change here"),
+        **NOT_ON_BROKERS,
     }
 
     on_zookeeper = False
@@ -131,8 +130,10 @@ class KafkaCluster(ObservedCluster):
         producer: Mapping[str, str],
         consumer: Mapping[str, str],
         topics: Sequence[str] = (*TOPICS, UNREPLICATED_TOPIC),
+        features: Mapping[str, int] | None = None,
     ) -> None:
         super().__init__(sandbox, clock, WallRecorder(clock))
+        self._features = features or {}
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
         self.client_ids = shape.client_ids()
         self._class_path = class_path
@@ -206,7 +207,7 @@ class KafkaCluster(ObservedCluster):
         if self.on_zookeeper or controller is None:
             return
         if self._metadata is None:
-            self._metadata = MetadataLog(jar_of(self._class_path, "kafka-metadata"), _CLUSTER_ID, CONTROLLER_PORT)
+            self._metadata = self.metadata_log(OF_TOPICS)
         records = self._metadata.read_new(self.host(controller).address)
         if records:
             value = {"end_offset": self._metadata.next_offset, "digest": "", "role": "controller", "records": records}
@@ -219,6 +220,10 @@ class KafkaCluster(ObservedCluster):
                 error=None,
                 epochs=None,
             )
+
+    def metadata_log(self, kinds: RecordKinds) -> MetadataLog:
+        """Return a new reader of these records of the quorum."""
+        return MetadataLog(jar_of(self._class_path, "kafka-metadata"), _CLUSTER_ID, CONTROLLER_PORT, kinds)
 
     # --- a node's files -----------------------------------------------------------------------------------------------
 
@@ -271,9 +276,9 @@ class KafkaCluster(ObservedCluster):
                 "log.dirs": str(folder),
             },
         )
-        command = java_command(
-            self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings)
-        )
+        features = [f"--feature={name}={level}" for name, level in self._features.items()]
+        arguments = ["format", "-t", _CLUSTER_ID, "-c", str(settings), *features]
+        command = java_command(self._class_path, "kafka.tools.StorageTool", *arguments)
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
         except subprocess.TimeoutExpired:

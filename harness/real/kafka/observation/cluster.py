@@ -61,6 +61,12 @@ class Operators:
         self._queue: queue.SimpleQueue[tuple[Op, int | None] | None] = queue.SimpleQueue()
         self._thread = threading.Thread(target=self._work, name="operators", daemon=True)
         self._failure: Exception | None = None
+        self._queued = self._ended = 0
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether every request has ended."""
+        return self._ended == self._queued
 
     def do(self, operation: Op) -> None:
         """Queue the operation. One that undoes a fault is repeated until it is answered."""
@@ -68,6 +74,7 @@ class Operators:
         fault = self._recorder.fault_under_way
         if fault is not None:
             self._recorder.amend_fault(fault, "the request was not answered before the run ended")
+        self._queued += 1
         self._queue.put((operation | Op(insist=True) if operation.retry else operation, fault))
         if self._thread.ident is None:
             self._thread.start()
@@ -93,6 +100,7 @@ class Operators:
                     error = None
                 if fault is not None:
                     self._recorder.amend_fault(fault, error and f"the request ended with {error}")
+                self._ended += 1
         except Exception as failure:
             self._failure = failure
 

@@ -6,6 +6,7 @@ and settings below the high watermark.
 """
 
 import uuid
+from collections.abc import Mapping
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -21,8 +22,10 @@ _TIMEOUT_S = 0.5
 #: The bit of a batch's attributes that marks control records, such as a change of leader.
 _CONTROL = 0x20
 _RESOURCES = {2: "topic", 4: "broker"}
-#: The records that clients cause, with Kafka's field names -> those of histories.
-_FIELDS = {
+#: Some kinds of record, each with Kafka's field names -> those of histories.
+RecordKinds = Mapping[str, Mapping[str, str]]
+#: The records that clients cause.
+OF_TOPICS: RecordKinds = {
     "TopicRecord": {"Name": "name", "TopicId": "topic_id"},
     "RemoveTopicRecord": {"TopicId": "topic_id"},
     "ConfigRecord": {
@@ -32,6 +35,23 @@ _FIELDS = {
         "Value": "value",
     },
 }
+_OF_PARTITION = {
+    "TopicId": "topic_id",
+    "PartitionId": "partition",
+    "Leader": "leader",
+    "Isr": "isr",
+    "Replicas": "replicas",
+}
+#: The records that decide where each partition is, and which brokers can have one.
+OF_PARTITIONS_AND_BROKERS: RecordKinds = {
+    **OF_TOPICS,
+    "PartitionRecord": _OF_PARTITION,
+    "PartitionChangeRecord": _OF_PARTITION,
+    "RegisterBrokerRecord": {"BrokerId": "broker_id", "IncarnationId": "incarnation_id", "Fenced": "fenced"},
+    "BrokerRegistrationChangeRecord": {"BrokerId": "broker_id", "Fenced": "fenced"},
+}
+#: BrokerRegistrationFencingChange. Any other value leaves the broker as it is.
+_FENCING_CHANGES = {1: True, -1: False}
 
 
 class MetadataLog:
@@ -41,7 +61,8 @@ class MetadataLog:
     next_offset: all committed records before it have been read.
     """
 
-    def __init__(self, jar: Path, cluster_id: str, port: int) -> None:
+    def __init__(self, jar: Path, cluster_id: str, port: int, kinds: RecordKinds = OF_TOPICS) -> None:
+        self._kinds = kinds
         self.next_offset = 0
         self._schemas = MetadataSchemas(jar)
         self._cluster_id = cluster_id
@@ -51,7 +72,7 @@ class MetadataLog:
         self._connection: Connection | None = None
 
     def read_new(self, address: str) -> list[list[Any]]:
-        """Return [offset, type, fields] of each newly committed record of a topic or setting.
+        """Return [offset, type, fields] of each newly committed record of the chosen kinds.
 
         The list is empty if the controller at that address does not answer or is not active.
         """
@@ -113,10 +134,12 @@ class MetadataLog:
 
     def _decoded(self, offset: int, value: bytes) -> list[list[Any]]:
         # After an upgrade, other records may have versions that these schemas lack.
-        if self._schemas.kind_of(value) not in _FIELDS:
+        if self._schemas.kind_of(value) not in self._kinds:
             return []
         kind, fields = self._schemas.decode(value)
-        named = {name: fields[theirs] for theirs, name in _FIELDS[kind].items()}
+        named = {name: fields[theirs] for theirs, name in self._kinds[kind].items()}
+        if kind == "BrokerRegistrationChangeRecord":
+            named["fenced"] = _FENCING_CHANGES.get(named["fenced"])
         if "topic_id" in named:
             named["topic_id"] = str(named["topic_id"])
         if "resource_type" in named:

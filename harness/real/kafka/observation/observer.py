@@ -35,6 +35,7 @@ class MetadataObserver:
 
     voters: the address and port of each controller's plain listener, if they are known.
     controller: the last one reported, or None.
+    epochs: those of the quorum in which a leader was seen.
     leaders, replicas: by partition, in the newest known epoch.
     under_replicated: the partitions whose leader reports a replica outside the ISR.
     answered, missed: by broker, how often it answered, and how often it did not or was not listed.
@@ -49,6 +50,7 @@ class MetadataObserver:
         voters: Sequence[tuple[str, int]] = (),
     ) -> None:
         self.controller: int | None = None
+        self.epochs: set[int] = set()
         self.leaders: dict[str, int] = {}
         self.replicas: dict[str, list[int]] = {}
         self.under_replicated: set[str] = set()
@@ -72,8 +74,7 @@ class MetadataObserver:
 
     def poll_state(self, brokers: Sequence[int]) -> None:
         """Poll every voter and broker. One that does not answer is polled again in the next call."""
-        for address, port in self._voters:
-            self._ask_voter(address, port)
+        self.poll_quorum()
         try:
             self._client = self._client or self._connector.plain()
             listed = {broker.node_id for broker in self._client.cluster.brokers()}
@@ -86,6 +87,11 @@ class MetadataObserver:
                     self._client.poll(_TIMEOUT_MS, self._client.cluster.request_update())
         except FAILURES:
             return
+
+    def poll_quorum(self) -> None:
+        """Poll the voters whose addresses are known."""
+        for address, port in self._voters:
+            self._ask_voter(address, port)
 
     def answers(self, broker: int) -> bool:
         """Return whether the broker answered its last poll."""
@@ -184,6 +190,7 @@ class MetadataObserver:
                     continue
                 if epoch >= self._quorum_epoch:  # a deposed leader answers until it resigns
                     self.controller, self._quorum_epoch = partition.leader_id, epoch
+                self.epochs.add(epoch)
                 self._enters(partition.leader_id, "leader", partition.leader_id, epoch)
                 for voter in partition.current_voters:
                     fetched = (epoch, voter.last_fetch_timestamp)

@@ -15,7 +15,8 @@ and writes to a partition, `stage.happens` waits a limited time for a condition,
 """
 
 from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
-from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage, StepFailed
+from fencepost.harness.real.kafka.managed.directed import StepFailed
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage
 
 #: How long the late copy gets to take effect.
 _ARRIVAL_S = 10.0

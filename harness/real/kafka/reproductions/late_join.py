@@ -17,7 +17,8 @@ from confluent_kafka import KafkaException
 
 from fencepost.harness.real.kafka.clients.librdkafka.library import error_name
 from fencepost.harness.real.kafka.clients.librdkafka.member import Member, with_offsets
-from fencepost.harness.real.kafka.reproductions.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
+from fencepost.harness.real.kafka.managed.directed import PATIENCE_S
+from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, TOPIC, Stage
 from fencepost.harness.simulation.spec.topics import PARTITIONS
 from fencepost.harness.simulation.workload.clients import GROUPS
 from fencepost.histories.vocabulary import DescribeGroup

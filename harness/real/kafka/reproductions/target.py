@@ -103,8 +103,6 @@ class ReproductionTarget(KafkaTarget):
         self._load = choice.header
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Stage:
-        for client in cluster.client_ids:
-            cluster.host(client)  # creates the client's host, so that faults can hit its links
         return Stage(self._reproduction.script, self._is_control, cluster, spec)
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:

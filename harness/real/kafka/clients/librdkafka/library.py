@@ -70,10 +70,10 @@ def common_settings(connector: Connector) -> dict[str, Any]:
     }
 
 
-def producer_settings(connector: Connector, transactional_id: str) -> dict[str, Any]:
+def producer_settings(connector: Connector, transactional_id: str, timeout_us: int) -> dict[str, Any]:
     """Return the settings of a transactional producer."""
     producers = connector.producers
-    timeout_ms = producers.transaction_timeout_us // 1_000
+    timeout_ms = timeout_us // 1_000
     return {
         **common_settings(connector),
         "transactional.id": transactional_id,

@@ -50,7 +50,8 @@ class Member:
         self.consumer: Any = None
         self.name = ""
         self._identity: tuple[str, str | None] | None = None
-        self._is_subscribed = False
+        self._topics: list[str] | None = None
+        self._has_joined = False
         self.assignment: set[str] = set()
         #: The next offset of each partition that was polled since it was assigned.
         self._positions: dict[str, int] = {}
@@ -78,7 +79,7 @@ class Member:
 
     def _subscribed(self, operation: Op) -> Any:
         consumer = self.open(operation)
-        if not self._is_subscribed:
+        if self._topics != list(operation.topics):
             group = operation.group
             consumer.subscribe(
                 list(operation.topics),
@@ -86,11 +87,11 @@ class Member:
                 on_revoke=partial(self._rebalanced, group, "revoked"),
                 on_lost=partial(self._rebalanced, group, "lost"),
             )
-            self._is_subscribed = True
+            self._topics, self._has_joined = list(operation.topics), False
         return consumer
 
     def _rebalanced(self, group: str, how: str, consumer: Any, partitions: list[Any]) -> None:
-        names = sorted(map(name, partitions))
+        names, self._has_joined = sorted(map(name, partitions)), how == "assigned"
         self.assignment = self.assignment.union(names) if how == "assigned" else self.assignment.difference(names)
         committed = {"committed": True} if how == "revoked" and self._commit_before_revoking(consumer, names) else {}
         for partition in names:
@@ -133,17 +134,46 @@ class Member:
 
     def poll(self, operation: Op) -> Answer:
         """Poll once. The result may be empty, for example during a rebalance."""
-        records = self._poll(self._subscribed(operation), _POLL_S)
+        consumer = self._subscribed(operation)
+        if operation.awaited is None:
+            records = self._poll(consumer, _POLL_S)
+        else:
+            records = self._poll_for(consumer, next(iter(operation.awaited), 0))
         self._positions |= {partition: found[-1][0] + 1 for partition, found in records.items()}
         return {"records": records, "consumer": self.name}, {}
 
-    def _poll(self, consumer: Any, wait_s: float) -> Records:
-        """Collect up to max.poll.records records. The library returns one at a time; only the first is awaited."""
+    def _poll_for(self, consumer: Any, wanted: int) -> Records:
+        """Poll until the consumer has joined and has this many records, or until default.api.timeout.ms is over."""
+        until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
+        records: Records = {}
+        while True:
+            records = self._poll(consumer, _POLL_S, records, wanted)
+            if (
+                sum(map(len, records.values())) >= wanted if wanted else self._has_joined
+            ) or time.monotonic() > until_s:
+                return records
+
+    def take_part(self) -> None:
+        """Let a subscribed consumer rebalance and stay in its group, and leave its records for the next poll."""
+        if self._topics is not None:
+            with suppress(KafkaException, RequestFailed):
+                self._poll_and_go_back(self.consumer, 0)
+
+    def _poll_and_go_back(self, consumer: Any, wait_s: float) -> None:
+        for partition, found in self._poll(consumer, wait_s).items():
+            consumer.seek(*with_offsets({partition: found[0][0]}))
+
+    def _poll(self, consumer: Any, wait_s: float, earlier: Records | None = None, most: int = 0) -> Records:
+        """Collect records. The library returns one at a time; only the first is awaited.
+
+        earlier: those that the same operation has collected. most: their limit, instead of max.poll.records.
+        """
         self._store_positions()
-        self._polled = {}
-        for _ in range(self._connector.clients.max_poll_records):
+        self._polled = earlier or {}
+        collected = sum(map(len, self._polled.values()))
+        for _ in range((most or self._connector.clients.max_poll_records) - collected):
             try:
-                message = consumer.poll(0 if self._polled else wait_s)
+                message = consumer.poll(0 if self._polled and not most else wait_s)
             except KafkaException as failure:
                 self.crash()
                 raise RequestFailed(error_name(failure)) from None
@@ -176,18 +206,21 @@ class Member:
         """Join the group and wait for an assignment."""
         until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
         consumer = self._subscribed(operation)
-        while not self.assignment and time.monotonic() < until_s:
+        while not self._has_assignment(operation) and time.monotonic() < until_s:
             try:
-                for partition, found in self._poll(consumer, _POLL_S).items():
-                    consumer.seek(*with_offsets({partition: found[0][0]}))  # leave these records for the next poll
+                self._poll_and_go_back(consumer, _POLL_S)
             except KafkaException as failure:
                 raise RequestFailed(error_name(failure), in_doubt=True) from None
             except RequestFailed as failure:
                 if self.consumer is None or is_refusal(failure.error):
                     raise RequestFailed(failure.error, in_doubt=True) from None
-        if not self.assignment:
+        if not self._has_assignment(operation):
             raise RequestFailed(errors.TIMED_OUT, in_doubt=True)
         return {"assignment": sorted(self.assignment), "member": consumer.memberid() or ""}, {}
+
+    def _has_assignment(self, operation: Op) -> bool:
+        """Whether a `subscribe` is done. A written workload may have more members than partitions."""
+        return bool(self.assignment) if operation.awaited is None else self._has_joined
 
     def positions(self, operation: Op) -> dict[str, Any] | None:
         """Return the `offsets`, `member` and `generation` of a commit, or None if there is nothing to commit."""
@@ -221,7 +254,7 @@ class Member:
     def crash(self) -> None:
         """Drop the consumer. It closes its connections, but neither commits nor leaves."""
         self.consumer = None
-        self._is_subscribed = False
+        self._topics = None
         self.assignment = set()
         self._positions = {}
 

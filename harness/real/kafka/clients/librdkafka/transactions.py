@@ -94,9 +94,11 @@ class Transaction:
         """Poll the group's consumer once. A failed poll returns nothing."""
         if self.error is not None:
             return {}
-        member = self._owner.member
+        member, operation = self._owner.member, self._operation
+        if operation.awaited is not None:
+            operation |= Op(awaited=operation.awaited[sum(map(bool, self._did["polls"])) :])
         try:
-            records: Records = member.poll(self._operation)[0]["records"]
+            records: Records = member.poll(operation)[0]["records"]
         except RequestFailed:
             return {}
         self._did["polls"].append(records)
@@ -164,13 +166,14 @@ class Transactions:
     producer: the library's, or None.
     name: of that producer, unique in the run.
     timeout_s: how long the application waits for each call.
+    pause: takes the step of that name, given its length.
     """
 
     def __init__(self, connector: Connector, process: ClientProcess, member: Member, stopping: threading.Event) -> None:
         self._connector = connector
         self.process = process
         self.member = member
-        self._stopping = stopping
+        self.pause: Callable[[int], object] = lambda time_us: stopping.wait(time_us / 1_000_000)
         self.producer: Any = None
         self.name = ""
         self.timeout_s = connector.producers.request_timeout_us / 1_000_000
@@ -180,7 +183,7 @@ class Transactions:
     def run(self, operation: Op) -> str | None:
         """Run `init-transactions`, or `txn`: {steps, end}. Return the error, or None."""
         if operation.f == "init-transactions" or self.producer is None or self._id != operation.key:
-            error = self.initialise(operation.key)
+            error = self.initialise(operation.key, operation.timeout_us)
             if error is not None or operation.f == "init-transactions":
                 return error
         transaction = Transaction(self, operation)
@@ -202,16 +205,20 @@ class Transactions:
             case SendPositions():
                 transaction.send_offsets()
             case Pause(time_us):
-                self._stopping.wait(time_us / 1_000_000)
+                self.pause(time_us)
             case _:
                 raise ValueError(f"real clients cannot take the step {step}")
 
-    def initialise(self, transactional_id: str) -> str | None:
-        """Create a producer, and fence its predecessors. Return the error, or None."""
+    def initialise(self, transactional_id: str, timeout_us: int = 0) -> str | None:
+        """Create a producer, and fence its predecessors. Return the error, or None.
+
+        timeout_us: its transaction.timeout.ms, instead of the configured one.
+        """
+        timeout_us = timeout_us or self._connector.producers.transaction_timeout_us
         self._created += 1
         self._id, self.name = transactional_id, f"{self.process.first}.{self._created}"
-        self.producer = Producer(producer_settings(self._connector, transactional_id))
-        value = {"producer": self.name, "timeout_us": self._connector.producers.transaction_timeout_us}
+        self.producer = Producer(producer_settings(self._connector, transactional_id, timeout_us))
+        value = {"producer": self.name, "timeout_us": timeout_us}
         self.process.write(INVOKE, "init-transactions", transactional_id, value)
         try:
             self.producer.init_transactions(

@@ -58,7 +58,7 @@ def test_properties_reach_the_library() -> None:
     settings = consumer_settings(connector, "g", connector.isolation_level)
     assert [settings[name] for name in own] == ["consumer", True, "read_committed"]
     assert (settings["sasl.username"], "session.timeout.ms" in settings) == ("a=2C,b", False)
-    assert producer_settings(connector, "id")["compression.type"] == "lz4"
+    assert producer_settings(connector, "id", 15_000_000)["compression.type"] == "lz4"
 
 
 def test_transactions_on_an_existing_cluster_use_only_names_with_the_prefix() -> None:

@@ -138,3 +138,16 @@ def test_a_worker_goes_on_at_the_end_until_an_output_is_committed(monkeypatch: p
     library = Library(monkeypatch, None, 4, None, 5)
     library.application.run_all([_WORK | Op(at_us=0, latest_us=1, until_output_after_us=-1)])
     assert [len(event.value["inputs"]) for event in library.recorder.events if event[2:4] == ("ok", "txn")] == [0, 1]
+
+
+def test_a_written_poll_waits_for_the_records_that_the_simulation_had(monkeypatch: pytest.MonkeyPatch) -> None:
+    library = Library(monkeypatch, None, 0, None, 1, 2)
+    library.application.do(_POLL | Op(awaited=[2]))
+    assert [offset for offset, _ in library.recorder.events[-1].value["records"]["in-0"]] == [0, 1]
+
+
+def test_a_consumer_follows_a_change_of_its_topics(monkeypatch: pytest.MonkeyPatch) -> None:
+    library = Library(monkeypatch)
+    for topics in (["in"], ["in"], ["in", "more"]):
+        library.application.do(_POLL | Op(topics=topics))
+    assert [call.args[0] for call in library.consumer.subscribe.call_args_list] == [["in"], ["in", "more"]]
