@@ -185,8 +185,12 @@ def _late_appends(
         key = marker.partition.key
         states = [state for state in logs.states[transactional_id] if state.event.index < marker.event.index]
         decided = max((state.event.index for state in states if PREPARED.get(state.name) == marker.verdict), default=0)
+        # The marker of a later coordinator was not on its way at the completion: a load has sent it anew.
         if decided and any(
-            state.name in COMPLETED and decided < state.event.index < records[0].event.index for state in states
+            state.name in COMPLETED
+            and decided < state.event.index < records[0].event.index
+            and marker.coordinator_epoch <= state.event.coordinator_epoch
+            for state in states
         ):
             yield marker.event, f"a delayed marker of an earlier transaction ended the next one in {key}"
         for one, other in pairwise(records):

@@ -1,8 +1,11 @@
 """A coordinator's access to its log: it appends in its epoch, and reads to load (CoordinatorPartitionWriter).
 
-Each append is one batch, and uses acks=all. It checks the role and the leader epoch first, so a coordinator of an older
-epoch writes nothing. Kafka does not check the epoch here, because it handles a partition's elections, resignations and
-commits in order from one queue
+Each append is one batch, and is acknowledged when it is committed. With `needs_min_isr` it is refused below
+min.insync.replicas, like a write with acks=all. That holds for the transaction coordinator, and for groups before 4.0.
+CoordinatorRuntime appends with acks=1, and waits for the high watermark.
+
+An append checks the role and the leader epoch first, so a coordinator of an older epoch writes nothing. Kafka does not
+check the epoch here, because it handles a partition's elections, resignations and commits in order from one queue
 (GROUP-UNFENCED-APPEND). Reads do not verify checksums and never wait.
 """
 
@@ -41,6 +44,7 @@ class CoordinatorLog:
         callback: Any,
         *context: Any,
         transaction: TransactionalWrite | None = None,
+        needs_min_isr: bool = True,
     ) -> int:
         """Append (key, value) pairs as one batch, then call `callback(error or None, base offset, *context)`.
 
@@ -56,7 +60,7 @@ class CoordinatorLog:
         else:
             batch = hosted.next_batch(values, keys, transaction.producer_id, transaction.producer_epoch, -1, True)
             error = hosted.batch_error(batch, transaction.guard)
-        return self._append(hosted, batch, error, timeout_us, callback, context)
+        return self._append(hosted, batch, error, needs_min_isr, timeout_us, callback, context)
 
     def append_marker(
         self,
@@ -70,6 +74,7 @@ class CoordinatorLog:
         timeout_us: int,
         callback: Any,
         *context: Any,
+        needs_min_isr: bool = True,
     ) -> int:
         """Append a marker. The result and the callback are those of `append_records`."""
         hosted = self._led(topic, partition, required_leader_epoch)
@@ -78,22 +83,23 @@ class CoordinatorLog:
             return -1
         batch = hosted.next_batch((marker,), None, producer_id, producer_epoch, -1, True)
         error = hosted.marker_error(batch, transaction_version)
-        return self._append(hosted, batch, error, timeout_us, callback, context)
+        return self._append(hosted, batch, error, needs_min_isr, timeout_us, callback, context)
 
     @staticmethod
     def _append(
         hosted: Partition,
         batch: RecordBatch,
         error: str | None,
+        needs_min_isr: bool,
         timeout_us: int,
         callback: Any,
         context: tuple[Any, ...],
     ) -> int:
-        """Append a batch with acks=all, and return its base offset, or -1 if it is refused.
+        """Append a batch, and return its base offset, or -1 if it is refused.
 
         error: the result of the caller's checks of the producer. NOT_ENOUGH_REPLICAS takes precedence over it.
         """
-        if not hosted.has_enough_replicas():
+        if needs_min_isr and not hosted.has_enough_replicas():
             error = errors.NOT_ENOUGH_REPLICAS
         if error is not None or hosted.log.write_fails():
             callback(error or errors.KAFKA_STORAGE_ERROR, -1, *context)
@@ -138,7 +144,8 @@ class CoordinatorLog:
         """
         hosted = self._led(topic, partition, required_leader_epoch)
         if hosted is None:
-            return errors.NOT_LEADER_OR_FOLLOWER, (), -1
+            has_failed = self._hosted.missing_error(topic, partition) == errors.KAFKA_STORAGE_ERROR
+            return errors.KAFKA_STORAGE_ERROR if has_failed else errors.NOT_LEADER_OR_FOLLOWER, (), -1
         end_offset = hosted.log.end_offset if isolation == "log_end" else hosted.high_watermark
         position = max(from_offset, hosted.log.start_offset)
         records: tuple[Record, ...] = ()

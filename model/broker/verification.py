@@ -4,7 +4,8 @@ In protocol version 1 it only verifies that the producer has added the partition
 partition, so it asks even if transaction.partition.verification.enable is false.
 
 A producer's batches for one partition are verified one after the other, as Kafka reads the requests of a connection.
-Each sends its own request; Kafka collects those of different producers for one coordinator.
+Each sends its own request; Kafka collects those of different producers for one coordinator. There, a newer request
+replaces a queued one of the same id, which gets a retriable error.
 
 Source: ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager.
 """

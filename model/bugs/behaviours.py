@@ -2,10 +2,12 @@
 
 The model has the behaviour of the newest release. An entry's `releases` are those that behave otherwise, and its
 patches restore that. The list comes from the changes of the controller's partition changes, broker registration and
-Raft elections between 3.9.0 and 4.4.0.
+Raft elections between 3.9.0 and 4.4.0, and from the new group coordinator.
 """
 
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.bugs.affected import Affected, Condition
+from fencepost.model.bugs.groups import ReordersRoleChanges
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.features import WITH_DYNAMIC_QUORUM
 from fencepost.model.controller.cluster_control import ClusterControl
@@ -60,6 +62,16 @@ class TiesQuorumToMetadataVersion(StorageTool):
         return metadata_version >= WITH_DYNAMIC_QUORUM
 
 
+class ClassicGroupCoordinator(GroupCoordinator):
+    """It writes with acks=all, and answers heartbeats from memory."""
+
+    def needs_min_isr_to_append(self) -> bool:
+        return True
+
+    def heartbeat_awaits_commit(self) -> bool:
+        return False
+
+
 _STORAGE_TOOL = Affected(first="3.9", fixed=("3.9.2", "4.0.2", "4.1.1", "4.2.0"), is_always_on=True)
 
 
@@ -99,6 +111,17 @@ BUGS: tuple[KnownBug, ...] = (
         "BrokerHeartbeatManager.hasValidSession of 3.9, which KAFKA-17793 has changed",
         (),
         (FencedMayBeReplaced,),
+        releases=Affected(fixed=("4.0.0",), read=("3.9",), is_always_on=True),
+        is_flaw=False,
+    ),
+    KnownBug(
+        "CLASSIC-GROUP-COORDINATOR",
+        "any",
+        "A group coordinator refuses commits below min.insync.replicas, and its groups go on. Later releases append "
+        "them, and the partition's commits, heartbeats and stable fetches time out.",
+        "GroupMetadataManager.appendForGroup of 3.9; CoordinatorPartitionWriter.append",
+        (),
+        (ClassicGroupCoordinator, ReordersRoleChanges),
         releases=Affected(fixed=("4.0.0",), read=("3.9",), is_always_on=True),
         is_flaw=False,
     ),

@@ -34,6 +34,7 @@ AREAS = (
     "migration_flaws",
     "transactional_log",
     "transactions",
+    "coordinator_loads",
     "consumer_groups",
     "behaviours",
     "listed_fixes",

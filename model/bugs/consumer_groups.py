@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from fencepost.model.broker.coordinator_loads import ReplayError
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
@@ -13,7 +14,7 @@ from fencepost.model.broker.groups.consumer_records import (
     SubscribedTopic,
 )
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
-from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
+from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.consumer import Consumer, PollFetches
@@ -107,6 +108,13 @@ class UpgradeKeepsAssignment(ConsumerGroups):
 
     def keeps_assignment(self, classic: Group, group: ConsumerGroup, topics: tuple[SubscribedTopic, ...]) -> bool:
         return True
+
+
+class UpgradeNeedsProtocol(ConsumerGroups):
+    """An upgrade reads the name of the classic group's protocol, which only a generation with members has."""
+
+    def fails_to_upgrade(self, classic: Group) -> bool:
+        return not classic.protocol_name
 
 
 class LateTopicsReplaceAssignment(HeartbeatMember):
@@ -344,6 +352,20 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
+    ),
+    KnownBug(
+        "UPGRADE-BEFORE-PROTOCOL",
+        "kraft",
+        "A KIP-848 member gets UNKNOWN_SERVER_ERROR during a classic group's first rebalance. The upgrade reads the "
+        "name of a protocol that is not chosen yet.",
+        "ConsumerGroup.fromClassicGroup in 4.3.0; no JIRA found",
+        ("NoFalseRefusal",),
+        (UpgradeNeedsProtocol,),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
+        workaround="start KIP-848 members only after the classic ones have their partitions",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",

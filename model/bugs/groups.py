@@ -1,6 +1,7 @@
 """Known bugs of the group coordinator: real ones, and checks that are removed on purpose."""
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.coordinator_loads import Load
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic_state import Group, Member
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
@@ -52,6 +53,13 @@ class NoInstanceAndMemberCheck(GroupCoordinator):
         return False
 
 
+class ReordersRoleChanges(GroupCoordinator):
+    """An election or a resignation can overtake one that waits for a busy thread."""
+
+    def keeps_order(self) -> bool:
+        return False
+
+
 class NoCoordinatorEpoch(GroupCoordinator):
     """Elections and resignations are applied in any order, and a loaded partition is never reloaded."""
 
@@ -90,10 +98,10 @@ class ExpiresOffsetsInUse(GroupCoordinator):
 class NeverGrowsLoadBuffer(GroupCoordinator):
     """A load makes no progress at a batch that is larger than offsets.load.buffer.size."""
 
-    def _load(self, shard: GroupPartition) -> None:
-        _, first_batch, _ = self._log.read_log(OFFSETS_TOPIC, shard.index, shard.end_offset, 1)
+    def _read(self, load: Load[GroupPartition]) -> None:
+        _, first_batch, _ = self._log.read_log(OFFSETS_TOPIC, load.shard.index, load.position, 1)
         if len(first_batch) * BYTES_PER_RECORD <= self._config.offsets_load_buffer_size:
-            super()._load(shard)
+            super()._read(load)
 
 
 class StoresOldStaticMember(GroupMembership):
@@ -177,7 +185,7 @@ BUGS: tuple[KnownBug, ...] = (
         "it serves a stale cache in a new epoch.",
         "commit c72ce005e70",
         ("CommittedOffsetReadable", "GroupEventuallyJoined"),
-        (NoCoordinatorEpoch,),
+        (NoCoordinatorEpoch, ReordersRoleChanges),
         ("CommitEventuallyReadable",),
         releases=Affected(fixed=("2.8.1", "3.0.0")),
     ),
@@ -238,7 +246,7 @@ BUGS: tuple[KnownBug, ...] = (
         "GROUP-KEPT-CACHE",
         "any",
         "A group coordinator keeps its cache after a gap in its epochs. Kafka relies on the order of a partition's "
-        "events, which the model does not keep.",
+        "events, which the model keeps only from 4.0 on.",
         "CoordinatorRuntime.scheduleLoadOperation",
         (),
         (),

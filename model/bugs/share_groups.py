@@ -154,6 +154,17 @@ BUGS = (
         harm="a share group gets finished records again",
     ),
     _bug(
+        "SHARE-RESET-FENCE",
+        "kraft",
+        "A reset stores no leader epoch. After pruning and a failover, the share coordinator accepts a deposed leader.",
+        "ShareGroupOffset.fromRequest and ShareCoordinatorShard.leaderEpochMap",
+        (),
+        (),
+        releases=Affected(first="4.1", read=("4.3.0",)),
+        condition=Condition.SHARE_GROUPS,
+        harm="after a reset, a deposed leader can overwrite a share group's state",
+    ),
+    _bug(
         "SHARE-STATE-RETENTION",
         "kraft",
         "The brokers' log.retention.bytes applies to __share_group_state.",

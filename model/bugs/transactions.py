@@ -105,6 +105,13 @@ class ForgetsLastEpoch(TransactionCoordinator):
         return super().stored(value)._replace(last_epoch=-1)
 
 
+class RetryForgetsPreviousId(TransactionCoordinator):
+    """Each InitProducerId overwrites the previous producer id, even a retry."""
+
+    def retry_keeps_previous_id(self) -> bool:
+        return False
+
+
 class ServesUnreplicatedState(TransactionCoordinator):
     """A partition is served as soon as it is read."""
 
@@ -153,7 +160,7 @@ class AppliesMarkerLater(GroupCoordinator):
     """A marker is applied on a background thread, which may be busy until after the response."""
 
     def on_marker_appended(self, shard: GroupPartition, marker_offset: int, producer_id: int, committed: bool) -> None:
-        self._on_background_thread(self.apply_marker, shard, marker_offset, producer_id, committed)
+        self._node.schedule(self._handover_us(), self.apply_marker, shard, marker_offset, producer_id, committed)
 
 
 class UnconfirmedOffsetFetch(GroupCoordinator):
@@ -398,6 +405,20 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
         workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
+    ),
+    _bug(
+        "TXN-SECOND-RETRY",
+        "any",
+        "The second retry of an InitProducerId that got a new producer id is fenced. The first retry has overwritten "
+        "the previous id.",
+        "TransactionMetadata.prepareTransitionTo in 4.3.0; no JIRA found",
+        (),
+        (RetryForgetsPreviousId,),
+        kafka_config=_FEW_EPOCHS,
+        releases=Affected(first="2.5", read=("4.3.0",)),
+        condition=Condition.TRANSACTIONS,
+        harm="two lost responses in a producer's last epoch give it a fatal error",
+        workaround="restart the producer",
     ),
     _bug(
         "TXN-UNREPLICATED-DECISION",

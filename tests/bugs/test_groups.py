@@ -3,6 +3,7 @@
 import pytest
 from group_broker import A_WHILE_US, ORDERS, GroupBroker, group_broker, loaded_broker
 
+from fencepost.model.broker.coordinator_loads import Unloading
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.bugs.groups import BUGS
 from fencepost.model.protocol import errors
@@ -65,7 +66,7 @@ def test_commits_of_zombies(bug_id: str | None, accepted: tuple[object, ...]) ->
 def test_an_overtaken_resignation_wipes_the_cache(bug_id: str | None, served: bool) -> None:
     broker = group_broker(patches=PATCHES[bug_id] if bug_id else ())
     broker.serve(3)
-    broker.coordinator._resigned(0, 2)
+    broker.coordinator._resigned(0, 2, Unloading.RESIGNATION)
     assert (broker.fetch_offset().error is None) == served
 
 
@@ -75,8 +76,7 @@ def test_an_old_cache_is_served_in_a_new_epoch(bug_id: str | None, offset: int) 
     broker.log.commits_at_once = True
     broker.commit_offset(5)
     broker.log.write((OffsetKey("g", ORDERS), OffsetValue(8, -1, "", -1, 0)))
-    broker.log.leader_epoch = 3
-    broker.coordinator._elected(0, 3)
+    broker.log.lead(3)
     broker.run(A_WHILE_US)
     broker.log.commit()
     answer = broker.fetch_offset(stable=False).only

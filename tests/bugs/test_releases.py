@@ -107,14 +107,14 @@ def test_an_unknown_first_release_is_assumed_unless_its_branch_was_patched() -> 
 @pytest.mark.parametrize(
     ("release", "behaviours"),
     [
-        ("3.9.2", ["FENCED-REPLACED", "KAFKA-19975"]),
+        ("3.9.2", ["CLASSIC-GROUP-COORDINATOR", "FENCED-REPLACED", "KAFKA-19975"]),
         ("4.0.2", ["KAFKA-19130", "KAFKA-19975"]),
         ("4.2.1", ["KAFKA-19975"]),
         ("4.3.0", []),
     ],
 )
 def test_a_release_has_its_behaviours_in_both_models(release: str, behaviours: list[str]) -> None:
-    assert behaviour_patches(release) == tuple(all_entries()[one].patches[0] for one in behaviours)
+    assert behaviour_patches(release) == tuple(patch for one in behaviours for patch in all_entries()[one].patches)
     spec = RunSpec(1).with_release(release)
     for one in (spec, as_released(spec)):
         builder = Execution(one).cluster.nodes[1].composer(PartitionChangeBuilder)

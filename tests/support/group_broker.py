@@ -95,6 +95,7 @@ class FakeCoordinatorLog:
         callback: Callable[..., None],
         *context: Any,
         transaction: None = None,
+        needs_min_isr: bool = True,
     ) -> int:
         refusal = self.refuses
         if self.leader_epoch is None or required_leader_epoch not in (None, self.leader_epoch):

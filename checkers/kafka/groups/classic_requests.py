@@ -103,6 +103,8 @@ class ClassicRequests(ExchangeChecker):
         self._groups: dict[tuple[int, str], _Group] = {}
         #: member id -> the instance id with which it has joined
         self._instances: dict[str | None, str | None] = {}
+        #: The indexes of the unanswered heartbeats that deserved a success when they arrived.
+        self._acceptable: set[int] = set()
 
     # --- the group ------------------------------------------------------------------------------------------------
 
@@ -189,12 +191,17 @@ class ClassicRequests(ExchangeChecker):
             group.waiting[request.request] = request
         elif request.api == "sync" and (request.member, request.generation) == (group.leader, group.generation):
             group.proposals.append(request.assignment)
+        elif request.api == "heartbeat" and _member_problem(group, request) is None:
+            self._acceptable.add(request.index)
 
     @handles()
     def _on_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
         api = request.api
         group = self._groups.get((response.node, response.key))
+        # A heartbeat is decided when it arrives. Its response may wait for earlier writes, while the group changes.
+        was_acceptable = request.index in self._acceptable
+        self._acceptable.discard(request.index)
         if api == "join" and response.error is None:
             self._instances[response.member] = request.instance
         if group is None or api == "consumer-heartbeat":
@@ -210,7 +217,7 @@ class ClassicRequests(ExchangeChecker):
             self._check_refusal(group, request, response)
         elif is_stored and request.member == response.member and request.member in group.members:
             self.withdraw(TRUE_RESPONSE, NOT_OBSERVED)
-        elif response.error is None and (problem := _response_problem(group, request, response)):
+        elif response.error is None and not was_acceptable and (problem := _response_problem(group, request, response)):
             did = f"accepted the {api} of member {response.member or request.member}"
             self.report_coordinator(TRUE_RESPONSE, f"{did}, {problem}", response, request, group.began)
 
@@ -305,15 +312,20 @@ def _response_problem(group: _Group, request: ev.GroupRequest, response: ev.Grou
         return "but kept it in the group" if member in group.members else None
     if request.api not in ("sync", "heartbeat"):
         return None
-    if member not in group.members or request.generation != group.generation:
-        members = sorted(group.members)
-        return f"which had generation {request.generation}. Generation {group.generation} has the members {members}"
-    if group.is_rebalancing:
-        return "although a rebalance had begun"
+    if problem := _member_problem(group, request):
+        return problem
     assigned = None if group.assignment is None else sorted(group.assignment.get(member, ()))
     if request.api == "sync" and assigned != sorted(response.assignment or ()):
         return f"and gave it {response.assignment}. Its assignment is {'not stored' if assigned is None else assigned}"
     return None
+
+
+def _member_problem(group: _Group, request: ev.GroupRequest) -> str | None:
+    """Return a clause that says why a SyncGroup or a heartbeat cannot succeed in the group's present state, or None."""
+    if request.member not in group.members or request.generation != group.generation:
+        members = sorted(group.members)
+        return f"which had generation {request.generation}. Generation {group.generation} has the members {members}"
+    return "although a rebalance had begun" if group.is_rebalancing else None
 
 
 def _join_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:

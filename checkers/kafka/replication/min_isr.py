@@ -1,7 +1,8 @@
 """Checks that a leader stops committing when its ISR is below min.insync.replicas.
 
 *AcksAllNeedsMinIsr.* Example: the ISR of orders-0 has shrunk to {1}, and min.insync.replicas is 2. Broker 1
-acknowledges "p1-7", which no other replica has.
+acknowledges "p1-7", which no other replica has. A coordinator may append its own record meanwhile, as the group and
+share coordinators do from Kafka 4.0 on.
 
 *HighWatermarkNeedsMinIsr.* Example: with the ISR {1}, the high watermark passes "p1-7", which was written with acks=1.
 A consumer reads the record, and then broker 1 loses it in a power loss.
@@ -20,14 +21,13 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ACKS_ALL
 
 ACKS = Rule(
     "AcksAllNeedsMinIsr",
-    "A leader appends and acknowledges an `acks=all` write or an offset commit only while its ISR has "
+    "A leader appends an `acks=all` write, and acknowledges it or a coordinator's write, only while its ISR has "
     "`min.insync.replicas` members.",
     "manual",
     assumes=(),
@@ -41,9 +41,6 @@ HIGH_WATERMARK = Rule(
     kind=MECHANISM,
     layer=Layer.REPLICATION,
 )
-
-
-_OFFSETS_PREFIX = f"{OFFSETS_TOPIC}-"
 
 
 class MinIsr(BaseChecker):
@@ -72,7 +69,7 @@ class MinIsr(BaseChecker):
     def _on_append(self, event: ev.LogAppend) -> None:
         if event.role == "leader":
             first = event.records[0]
-            if (first in self._sent or event.key.startswith(_OFFSETS_PREFIX)) and self._is_too_small(event):
+            if first in self._sent and self._is_too_small(event):
                 self._report(ACKS, f"appended the acks=all write {first}", event)
 
     @handles()

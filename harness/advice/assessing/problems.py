@@ -27,6 +27,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.text.plurals import count
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC, TIERED_BROKERS, TIERED_TOPIC
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
     MIN_ISR_CAPPED,
@@ -250,6 +251,9 @@ def _more_replicas(
 
 def _of_offsets(subject: AdviceSubject, state: ReplicaState, known: Circumstances) -> Iterator[Problem]:
     no_group = "no consumer group can work"
+    # From 4.0 on, a coordinator appends below the minimum, and all that follows that write waits for it.
+    is_classic = all_entries()["CLASSIC-GROUP-COORDINATOR"].releases.includes(".".join(map(str, known.version)))
+    stall = "" if is_classic else "; their heartbeats and offset fetches time out too"
     if state.assigned > subject.spec.shape.brokers:
         yield Problem(
             f"Add brokers or lower {OFFSETS_REPLICATION}: {OFFSETS_TOPIC} needs {state.assigned} brokers",
@@ -271,13 +275,16 @@ def _of_offsets(subject: AdviceSubject, state: ReplicaState, known: Circumstance
         yield Problem(
             f"Bring {OFFSETS_TOPIC} back in sync: a partition has "
             + (f"{state.in_sync} of {state.assigned} replicas in sync" if state.has_leader else "no leader"),
-            headline="some consumer groups cannot commit now" if is_refused else None,
+            headline=f"some consumer groups cannot commit now{stall if state.has_leader else ''}"
+            if is_refused
+            else None,
             gap=f"a replica of {OFFSETS_TOPIC} that is out of sync may be elected" if is_unsure else None,
             groups_us=UNTIL_REPAIRED_US if is_refused else None,
         )
     elif state.minimum >= state.assigned > 1:
         yield Problem(
-            f"with {state.assigned} replicas of {OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back",
+            f"with {state.assigned} replicas of {OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back"
+            + stall,
             changes=_for_availability(subject, OFFSETS_REPLICATION, MIN_ISR, state),
         )
 

@@ -1,34 +1,37 @@
 """Loads, unloads and appends to the partitions of __consumer_offsets (GroupMetadataManager, CoordinatorRuntime).
 
-A new leader of a partition reads it from the log start to the log end, and looks up the end again at each step. It
-serves the groups only after it has reached the end. A load that stops early leaves the partition unserved (KAFKA-16030;
-3.9 serves the partial state).
+`LoadingCoordinator` runs the loads. The end of one activates whatever state the partition then has, as in Kafka. That
+is the load's own, because a load of an earlier role is cancelled (GROUP-ELECTED-TWICE).
 
-Elections and resignations run on background threads, which are sometimes busy, so they can be reordered. An event of an
-older epoch never undoes a newer one (KAFKA-10614). An election in the very next epoch keeps the cache, because no other
-broker can have led in between. After a gap in the epochs the partition is reloaded, because the resignation may still
-be queued. Kafka keeps the events of one partition in order, and keeps the cache in both cases (GROUP-KEPT-CACHE).
+Elections and resignations run on background threads, which are sometimes busy. Before 4.0 they can also be reordered,
+and an event of an older epoch never undoes a newer one (KAFKA-10614). An election in the very next epoch keeps the
+cache, because no other broker can have led in between. After a gap in the epochs the partition is reloaded, where Kafka
+keeps the cache too (GROUP-KEPT-CACHE).
 
 Appends use the coordinator's epoch. An append is pending until the high watermark passes it, it times out, or the
-partition is unloaded. Its effect is never undone, because the record stays in the log.
+partition is unloaded. Its effect is never undone, because the record stays in the log. Below min.insync.replicas the
+high watermark stands still, so from 4.0 on the partition's commits, heartbeats and stable fetches time out. Earlier
+releases refuse the append (CLASSIC-GROUP-COORDINATOR).
 """
 
-from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.model.broker.coordinator_loads import Load, LoadingCoordinator, Unloading
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
 from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
 from fencepost.model.broker.groups.consumer_records import ConsumerKey
 from fencepost.model.broker.groups.offset_witness import Removal, WitnessedLog
-from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
+from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.component import Component
+from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import GroupResponse
 from fencepost.model.protocol.records import Record
 
 #: A background thread is busy for one event in BUSY_ONE_IN, for at most BUSY_US.
@@ -43,35 +46,31 @@ _PRODUCER_ERRORS = (errors.INVALID_PRODUCER_EPOCH, errors.INVALID_TXN_STATE)
 _ROLE_LOST = (errors.NOT_LEADER_OR_FOLLOWER, errors.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-class GroupLoader(Component):
-    """The partitions that one broker coordinates; a listener of the replica manager."""
+def _answer_heartbeat(failure: str | None, error: str | None, reply: Reply) -> None:
+    reply.send(GroupResponse(failure or error))
+
+
+class GroupLoader(LoadingCoordinator[GroupPartition], Component):
+    """The partitions of __consumer_offsets that one broker coordinates."""
+
+    topic = OFFSETS_TOPIC
+    read_point = "coordinator.log-read"
 
     def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
-        self._node = node
+        stream = node.simulation.streams(f"group threads {node.node_id}")
+        super().__init__(node, log, config.offsets_load_buffer_size, stream)
         self._config = config
         self._image = image
-        self._shards: dict[int, GroupPartition] = {}
         self._log = WitnessedLog(node, log, self._shards)
-        #: For each partition: the newest coordinator epoch that was handled, and the newest that was announced.
+        #: partition -> the newest coordinator epoch that was handled
         self._epochs: dict[int, int] = {}
-        self._announced: dict[int, int] = {}
-        self._stream = node.simulation.streams(f"group threads {node.node_id}")
 
     # --- PartitionListener ----------------------------------------------------------------------------------------
 
-    def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        if topic == OFFSETS_TOPIC:
-            self._announced[partition] = leader_epoch
-            self._on_background_thread(self._elected, partition, leader_epoch)
-
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
-        """Queue the resignation. Without an epoch the replica was removed; the last announced epoch is used."""
-        if topic == OFFSETS_TOPIC:
-            if leader_epoch is not None and partition in self._shards:
-                self._observe_state(self._shards[partition])
-            epoch = self._announced.get(partition, -1) if leader_epoch is None else leader_epoch
-            self._announced[partition] = epoch
-            self._on_background_thread(self._resigned, partition, epoch)
+        if topic == OFFSETS_TOPIC and leader_epoch is not None and partition in self._shards:
+            self._observe_state(self._shards[partition])
+        super().on_resign(topic, partition, leader_epoch)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if topic == OFFSETS_TOPIC:
@@ -79,14 +78,20 @@ class GroupLoader(Component):
             if shard is not None and shard.loaded and not self.is_from_other_epoch(shard, leader_epoch):
                 self._settle(shard, high_watermark)
 
-    def _on_background_thread(self, work: Callable[..., None], *args: Any) -> None:
+    def _handover_us(self) -> int:
         latencies = self._node.simulation.latencies
         delay_us = latencies.sample_us(latencies.queue_latency_us, self._stream)
-        if self._stream.chance(1, BUSY_ONE_IN):
-            delay_us += self._stream.below(BUSY_US)
-        self._node.schedule(delay_us, work, *args)
+        return delay_us + self._stream.below(BUSY_US) if self._stream.chance(1, BUSY_ONE_IN) else delay_us
 
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
+
+    def needs_min_isr_to_append(self) -> bool:
+        """Return whether an append is refused below min.insync.replicas. CoordinatorRuntime appends, and waits."""
+        return False
+
+    def heartbeat_awaits_commit(self) -> bool:
+        """Return whether the response to a classic heartbeat waits for the partition's earlier writes."""
+        return True
 
     def is_overtaken(self, partition: int, epoch: int) -> bool:
         """Return whether a newer election or resignation was handled before this one (KAFKA-10614)."""
@@ -95,10 +100,6 @@ class GroupLoader(Component):
     def is_cache_current(self, shard: GroupPartition, epoch: int) -> bool:
         """Return whether the loaded (or loading) state is still valid in the new epoch."""
         return shard.epoch <= epoch <= shard.epoch + 1
-
-    def is_loaded(self, position: int, end_offset: int, error: str | None) -> bool:
-        """Return whether the load has reached the current log end without an error (KAFKA-16030)."""
-        return error is None and position >= end_offset
 
     def is_from_other_epoch(self, shard: GroupPartition, leader_epoch: int) -> bool:
         """Return whether a high watermark belongs to another epoch than the coordinator's (KAFKA-20634)."""
@@ -111,30 +112,21 @@ class GroupLoader(Component):
             return
         self._epochs[partition] = epoch
         shard = self._shards.get(partition)
-        if shard is not None and not self.is_cache_current(shard, epoch):
-            self._unload(shard)
-            shard = None
-        if shard is None:
-            shard = self._shards[partition] = GroupPartition(partition, epoch)
-            self._observe("coordinator-loading", shard)
-            self._node.at_point("coordinator.loading")
-            self._load_later(shard)
+        if shard is None or not self.is_cache_current(shard, epoch):
+            super()._elected(partition, epoch)
         elif shard.epoch != epoch:
             shard.epoch = epoch
             if shard.loaded:
                 self._observe("coordinator-loaded", shard, self._extent(shard))
                 self._settle(shard, self._high_watermark(shard))
 
-    def _resigned(self, partition: int, epoch: int) -> None:
-        if self.is_overtaken(partition, epoch):
-            return
-        self._epochs[partition] = epoch
-        shard = self._shards.get(partition)
-        if shard is not None:
-            self._unload(shard)
+    def _resigned(self, partition: int, epoch: int, why: Unloading) -> None:
+        if not self.is_overtaken(partition, epoch):
+            self._epochs[partition] = epoch
+            super()._resigned(partition, epoch, why)
 
     def _unload(self, shard: GroupPartition, failure: str | None = None) -> None:
-        """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR. failure: of its load."""
+        """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR."""
         del self._shards[shard.index]
         self.on_unloaded(shard)
         writes, shard.writes = shard.writes, []
@@ -144,42 +136,24 @@ class GroupLoader(Component):
 
     # --- loading --------------------------------------------------------------------------------------------------
 
-    def _load_later(self, shard: GroupPartition) -> None:
-        """Schedule the next load step after the time of a disk read."""
-        latencies = self._node.simulation.latencies
-        self._node.schedule(latencies.sample_us(latencies.fsync_latency_us, self._stream), self._load, shard)
-
-    def _load(self, shard: GroupPartition) -> None:
-        if self._shards.get(shard.index) is not shard:
-            return
-        error, records, end_offset = self._log.read_log(
-            OFFSETS_TOPIC,
-            shard.index,
-            shard.end_offset,
-            self._config.offsets_load_buffer_size,
-            required_leader_epoch=shard.epoch,
-        )
-        for record in records:
-            if isinstance(record.key, ConsumerKey):
-                try:
-                    self.replay_consumer_record(shard, record.key, record.value)
-                except ReplayError as failure:
-                    self._unload(shard, f"offset {record.offset}: {failure}")
-                    return
-            self.replay(shard, record)
-        self._node.at_point("coordinator.log-read")
-        if error is None and not records:
-            shard.end_offset = end_offset
-        if self.is_loaded(shard.end_offset, end_offset, error):
-            self._serve(shard, end_offset)
-        elif error is not None:
-            self._unload(shard)
-        else:
-            self._load_later(shard)
+    def _add_shard(self, partition: int, epoch: int) -> GroupPartition:
+        shard = self._shards[partition] = GroupPartition(partition, epoch)
+        self._observe("coordinator-loading", shard)
+        self._node.at_point("coordinator.loading")
+        return shard
 
     def replay(self, shard: GroupPartition, record: Record) -> None:
-        """Apply a record that the load has read."""
+        if isinstance(record.key, ConsumerKey):
+            self.replay_consumer_record(shard, record.key, record.value)
         shard.replay(record.offset, record.key, record.value)
+
+    def _install(self, load: Load[GroupPartition]) -> None:
+        load.shard.end_offset = load.position
+        shard = self._shards.get(load.shard.index)
+        if shard is not None and shard.loaded:
+            self._settle(shard, self._high_watermark(shard))
+        elif shard is not None:
+            self._serve(shard, load.log_end_offset)
 
     def _serve(self, shard: GroupPartition, log_end_offset: int) -> None:
         shard.loaded = True
@@ -215,7 +189,7 @@ class GroupLoader(Component):
         transaction: TransactionalWrite | None = None,
         why: Removal = "offsets",
     ) -> Write:
-        """Append with acks=all in the coordinator's epoch; offsets take effect at once. why: of its tombstones."""
+        """Append in the coordinator's epoch; offsets take effect at once. why: of its tombstones."""
         write = Write()
         write.base_offset = self._log.append_records(
             OFFSETS_TOPIC,
@@ -228,10 +202,13 @@ class GroupLoader(Component):
             write,
             transaction=transaction,
             why=why,
+            needs_min_isr=self.needs_min_isr_to_append(),
         )
         if not write.refused:
             write.end_offset = shard.end_offset = write.base_offset + len(records)
-            if not write.settled:
+            if self._is_behind_its_log(shard):
+                write.settled, write.error = True, errors.NOT_COORDINATOR  # even if it is already committed
+            elif not write.settled:
                 shard.writes.append(write)
             self._node.at_point("coordinator.appended")
         return write
@@ -248,6 +225,14 @@ class GroupLoader(Component):
                 self._config.offsets_commit_timeout_us, self._settle_write, shard, write, errors.REQUEST_TIMED_OUT
             )
         return write
+
+    def answer_heartbeat(self, shard: GroupPartition, error: str | None, reply: Reply) -> None:
+        """Answer a classic heartbeat. A member that is refused is told at once."""
+        is_accepted = error in (None, errors.REBALANCE_IN_PROGRESS)
+        if is_accepted and shard.high_watermark < shard.end_offset and self.heartbeat_awaits_commit():
+            self.await_commit(shard).then(_answer_heartbeat, error, reply)
+        else:
+            reply.send(GroupResponse(error))
 
     def _on_appended(self, error: str | None, base_offset: int, shard: GroupPartition, write: Write) -> None:
         if base_offset < 0 or error not in _ROLE_LOST:

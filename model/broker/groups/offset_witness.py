@@ -51,9 +51,12 @@ class WitnessedLog:
         *rest: Any,
         transaction: TransactionalWrite | None = None,
         why: Removal = "offsets",
+        needs_min_isr: bool = True,
     ) -> int:
         """Like `CoordinatorLog.append_records`. The context must end with the `Write`."""
-        base_offset = self._log.append_records(topic, index, records, epoch, *rest, transaction=transaction)
+        base_offset = self._log.append_records(
+            topic, index, records, epoch, *rest, transaction=transaction, needs_min_isr=needs_min_isr
+        )
         if base_offset >= 0:
             self._record_commits(index, records, base_offset, epoch, transaction)
         for position, (key, stored) in enumerate(records, base_offset):

@@ -24,10 +24,6 @@ AnyGroup = Group | ConsumerGroup
 Offsets = dict[tuple[str, TopicPartition], OffsetValue]
 
 
-class ReplayError(Exception):
-    """A record of the log cannot be applied, so the partition cannot be served."""
-
-
 class Write:
     """An append in progress.
 

@@ -144,6 +144,7 @@ class TransactionalOffsets(GroupDeletion):
             self._on_marker_written,
             then,
             args,
+            needs_min_isr=self.needs_min_isr_to_append(),
         )
         if offset >= 0:
             shard.end_offset = offset + 1

@@ -4,6 +4,7 @@ A leader's read stores its leader epoch. An initialisation stores the group's ep
 lower one of either is refused, and no write raises them (KAFKA-19456).
 
 Unlike in Kafka, a repeated or late initialisation keeps the state that has been written since (SHARE-LATE-INIT).
+And a reset stores the leader epoch, which Kafka then keeps only in memory (SHARE-RESET-FENCE).
 """
 
 from functools import partial

@@ -1,8 +1,12 @@
 """Loads, appends to and prunes the partitions of __share_group_state (ShareCoordinatorService, CoordinatorRuntime).
 
-A record takes effect when it is appended, and a response waits until everything before it is committed. The topic is
-neither compacted nor limited in time. Instead, the coordinator writes snapshots of idle keys, and deletes the log below
-the oldest snapshot that a key still needs.
+A record takes effect when it is appended, even below min.insync.replicas, and a response waits until everything before
+it is committed. The topic is neither compacted nor limited in time. Instead, the coordinator writes snapshots of idle
+keys, and deletes the log below the oldest snapshot that a key still needs.
+
+`LoadingCoordinator` runs the loads. The end of one activates whatever state the partition then has, as in Kafka
+(SHARE-ELECTED-TWICE). Kafka keeps the state in a new epoch of the same leader, where the model loads it again. It
+deletes the keys of a deleted topic only once, so a partition that is not served at that moment keeps them.
 """
 
 from collections.abc import Callable
@@ -11,6 +15,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.model.broker.coordinator_loads import Load, LoadingCoordinator
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.share.state_records import ShareSnapshot, ShareUpdate, updated
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -18,6 +23,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.records import Record
 from fencepost.model.protocol.share_group import ShareKey, ShareState
 
 #: None is a tombstone.
@@ -48,27 +54,17 @@ class StateShard:
     waiting: dict[Callable[[str | None], None], _Waiting] = field(default_factory=dict)
 
 
-class ShareStateLog:
-    """The partitions that one broker coordinates; a listener of the replica manager."""
+class ShareStateLog(LoadingCoordinator[StateShard]):
+    """The partitions of __share_group_state that one broker coordinates."""
+
+    topic = SHARE_TOPIC
 
     def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
-        self._node = node
+        stream = node.simulation.streams(f"share coordinator {node.node_id}")
+        super().__init__(node, log, config.share_load_buffer_size, stream)
         self._config = config
         self._log = log
         self._image = image
-        self._shards: dict[int, StateShard] = {}
-
-    def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        if topic == SHARE_TOPIC:
-            self.on_resign(topic, partition, leader_epoch)
-            shard = self._shards[partition] = StateShard(partition, leader_epoch)
-            self._node.at_point("share.coordinator-loading")
-            self._load_later(shard)
-
-    def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
-        if topic == SHARE_TOPIC and (shard := self._shards.pop(partition, None)) is not None:
-            for callback in list(shard.waiting):
-                self._end_wait(shard, callback, errors.NOT_COORDINATOR)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if topic == SHARE_TOPIC and (shard := self._shards.get(partition)) is not None and shard.epoch == leader_epoch:
@@ -80,35 +76,40 @@ class ShareStateLog:
         self._node.schedule(delay_us, self._if_current, step, shard, args)
 
     def _if_current(self, step: Callable[..., None], shard: StateShard, args: tuple[Any, ...]) -> None:
-        if self._shards.get(shard.index) is shard:
+        if self.is_current(shard):
             step(shard, *args)
 
     # --- loading ------------------------------------------------------------------------------------------------------
 
-    def _load_later(self, shard: StateShard) -> None:
-        latencies = self._node.simulation.latencies
-        stream = self._node.simulation.streams(f"share coordinator {self._node.node_id}")
-        self._later(latencies.sample_us(latencies.fsync_latency_us, stream), self._load, shard)
+    def _add_shard(self, partition: int, epoch: int) -> StateShard:
+        shard = self._shards[partition] = StateShard(partition, epoch)
+        self._node.at_point("share.coordinator-loading")
+        return shard
 
-    def _load(self, shard: StateShard) -> None:
-        size = self._config.share_load_buffer_size
-        _, records, end_offset = self._log.read_log(SHARE_TOPIC, shard.index, shard.end_offset, size)
-        for record in records:
-            key, value = record.key, record.value
-            assert isinstance(key, ShareKey)
-            assert isinstance(value, StateRecord)
-            if isinstance(value, ShareSnapshot):
-                shard.states[key] = value.state
-            elif value is not None and key in shard.states:  # pruning may have taken the snapshot before an update
-                shard.states[key] = updated(shard.states[key], value)
-            self._note_record(shard, key, value, record.offset, record.leader_epoch)
-        if records:
-            self._load_later(shard)
+    def _unload(self, shard: StateShard, failure: str | None = None) -> None:
+        del self._shards[shard.index]
+        for callback in list(shard.waiting):
+            self._end_wait(shard, callback, errors.NOT_COORDINATOR)
+
+    def replay(self, shard: StateShard, record: Record) -> None:
+        key, value = record.key, record.value
+        assert isinstance(key, ShareKey)
+        assert isinstance(value, StateRecord)
+        if isinstance(value, ShareSnapshot):
+            shard.states[key] = value.state
+        elif value is not None and key in shard.states:  # pruning may have taken the snapshot before an update
+            shard.states[key] = updated(shard.states[key], value)
+        self._note_record(shard, key, value, record.offset, record.leader_epoch)
+
+    def _install(self, load: Load[StateShard]) -> None:
+        load.shard.end_offset = load.position
+        shard = self._shards.get(load.shard.index)
+        if shard is None or shard.is_loaded:
             return
-        shard.is_loaded, shard.end_offset = True, end_offset
+        shard.is_loaded = True
         self._observe("share-states-loaded", shard, states={str(key): _plain(one) for key, one in shard.states.items()})
         self._node.at_point("share.coordinator-loaded")
-        self._later(self._config.share_cold_snapshot_interval_us, self._snapshot_idle_keys, shard, end_offset, -1)
+        self._later(self._config.share_cold_snapshot_interval_us, self._snapshot_idle_keys, shard, shard.end_offset, -1)
         self._later(self._config.share_prune_interval_us, self._prune, shard, 0)
 
     def _note_record(self, shard: StateShard, key: ShareKey, value: StateRecord, offset: int, epoch: int) -> None:
@@ -130,16 +131,23 @@ class ShareStateLog:
     def append(self, shard: StateShard, key: ShareKey, value: StateRecord) -> str | None:
         """Append a record in the coordinator's epoch. Return an error if the log refuses it."""
         timeout_us = self._config.share_write_timeout_us
-        offset = self._log.append_records(SHARE_TOPIC, shard.index, [(key, value)], shard.epoch, timeout_us, _ignore)
+        offset = self._log.append_records(
+            SHARE_TOPIC, shard.index, [(key, value)], shard.epoch, timeout_us, _ignore, needs_min_isr=False
+        )
         if offset < 0:
             return errors.COORDINATOR_NOT_AVAILABLE
+        if self._is_behind_its_log(shard):
+            return errors.NOT_COORDINATOR
         self._note_record(shard, key, value, offset, shard.epoch)
         self._node.at_point("share.state-appended")
         return None
 
     def when_committed(self, shard: StateShard, callback: Callable[[str | None], None]) -> None:
         """Call `callback(error or None)` when all records so far are committed, or that can no longer be known."""
-        if self._log.read_log(SHARE_TOPIC, shard.index, shard.end_offset, 0, "high_watermark")[2] >= shard.end_offset:
+        _, _, committed = self._log.read_log(
+            SHARE_TOPIC, shard.index, shard.end_offset, 0, "high_watermark", shard.epoch
+        )
+        if committed >= shard.end_offset:
             callback(None)
             return
         timeout_us, error = self._config.share_write_timeout_us, errors.COORDINATOR_NOT_AVAILABLE

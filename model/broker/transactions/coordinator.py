@@ -94,7 +94,15 @@ class TransactionCoordinator(TransactionEndings):
                 return errors.COORDINATOR_LOAD_IN_PROGRESS
         else:
             epoch += 1
-        return value.initialised(producer_id, epoch, last_epoch, request.transaction_timeout_us, self._node.wall_us)
+        timeout_us = request.transaction_timeout_us
+        following = value.initialised(producer_id, epoch, last_epoch, timeout_us, self._node.wall_us)
+        if following.previous_producer_id not in (-1, value.producer_id) and not self.retry_keeps_previous_id():
+            return following._replace(previous_producer_id=-1)
+        return following
+
+    def retry_keeps_previous_id(self) -> bool:
+        """Return whether a retry of the InitProducerId that got a new producer id leaves room for another retry."""
+        return True
 
     @staticmethod
     def _answer_fence(error: str | None, following: TxnValue, reply: Reply) -> None:

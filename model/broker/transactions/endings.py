@@ -6,6 +6,9 @@ protocol. The coordinator's own aborts use the cluster's transaction.version.
 In protocol version 1 all transactions of a producer have the same epoch, so a late EndTxn ends the wrong one
 (KAFKA-17754). In version 2 every decision raises the epoch, and a request with the epoch before is a retry (KIP-890).
 So after a timeout the producer's abort succeeds, and its commit gets INVALID_TXN_STATE, as in 4.4.0 (KAFKA-20785).
+
+A timeout finds and aborts a transaction in one step. Kafka takes two, and does not check the age again, so it can fence
+a transaction that has begun in between. Atomicity holds then too.
 """
 
 from collections.abc import Callable

@@ -4,7 +4,13 @@ Markers go to the leaders in this broker's metadata, with one request in flight 
 leader waits, and one that the metadata lacks counts as deleted. Progress is not stored: after a load, all markers of a
 Prepare* are sent again, so duplicates are normal.
 
-Unlike Kafka, a failed marker or append waits for a short backoff before it is retried.
+These differences from Kafka change only timing, or add duplicates:
+
+- A failed marker or append waits for a short backoff before it is retried. Kafka gives up a Complete* after
+  NOT_COORDINATOR, which a load follows.
+- A resignation drops all unsent markers. Kafka still sends the requests that it has built, which are like delayed ones.
+- Each marker has its own result. Kafka merges those of one producer, and retries all their failed partitions.
+- Every error except a fence is retried. In Kafka an unlisted one, for which no trigger is known, waits for a load.
 """
 
 from typing import Any

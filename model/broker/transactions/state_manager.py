@@ -1,7 +1,8 @@
 """Loads, unloads and appends to the partitions of __transaction_state (TransactionStateManager).
 
-Every new leader epoch loads the partition again, up to the log end. The ids are served when the high watermark has
-reached that offset. Kafka does not wait for that, and so can act on a decision that a later leader lacks.
+Every new leader epoch loads the partition again, up to the log end (`LoadingCoordinator`). The ids are served when the
+high watermark has reached that offset. Kafka does not wait for that, and so can act on a decision that a later leader
+lacks. The end of a load installs what it has read, as in Kafka, but not while a later load of the partition is due.
 
 Memory changes after a record is committed. A failed append leaves the old state in memory, although its record may stay
 in the log and count after the next load.
@@ -9,13 +10,15 @@ in the log and count after the next load.
 A coordinator that has been replaced may not know it. So before it gives a final answer from memory, such as
 PRODUCER_FENCED, it commits a record without effect. Kafka answers at once.
 
-Not modelled: the delay of Kafka's scheduler thread before a load, and a load that ends early with an exception.
+Not modelled: a load that a read error cuts short, unless its directory fails. After a reload, the completion of an
+older tombstone can clear another change's pending mark in Kafka, which costs a retry.
 """
 
 from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC, group_partition
+from fencepost.model.broker.coordinator_loads import Load, LoadingCoordinator
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.transactions.state import (
     DEAD,
@@ -31,6 +34,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import partition_name
+from fencepost.model.protocol.records import Record
 
 #: The answers that depend on the state of an id, and that a client does not retry.
 _FINAL = (
@@ -48,15 +52,18 @@ def _coordinator_error(error: str) -> str:
     return errors.NOT_COORDINATOR if has_moved else errors.COORDINATOR_NOT_AVAILABLE
 
 
-class TransactionStateManager:
-    """The partitions of __transaction_state that one broker leads; a listener of the replica manager."""
+class TransactionStateManager(LoadingCoordinator[TransactionShard]):
+    """The partitions of __transaction_state that one broker coordinates."""
+
+    topic = TRANSACTIONS_TOPIC
+    read_point = "transaction.log-read"
 
     def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
-        self._node = node
+        stream = node.simulation.streams(f"transaction loads {node.node_id}")
+        super().__init__(node, log, config.transaction_state_log_load_buffer_size, stream)
         self._config = config
         self._log = log
         self._image = image
-        self._shards: dict[int, TransactionShard] = {}
 
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
@@ -79,15 +86,14 @@ class TransactionStateManager:
     # --- PartitionListener ----------------------------------------------------------------------------------------
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        if topic == TRANSACTIONS_TOPIC:
-            self._unload(partition, True)
-            shard = self._shards[partition] = TransactionShard(partition, leader_epoch)
-            self._node.at_point("transaction.loading")
-            self._load_later(shard)
+        if topic == TRANSACTIONS_TOPIC and partition in self._shards:
+            self._observe_state(self._shards[partition])
+        super().on_become_leader(topic, partition, leader_epoch)
 
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
-        if topic == TRANSACTIONS_TOPIC:
-            self._unload(partition, leader_epoch is not None)
+        if topic == TRANSACTIONS_TOPIC and leader_epoch is not None and partition in self._shards:
+            self._observe_state(self._shards[partition])
+        super().on_resign(topic, partition, leader_epoch)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if topic == TRANSACTIONS_TOPIC:
@@ -97,53 +103,41 @@ class TransactionStateManager:
 
     # --- loading --------------------------------------------------------------------------------------------------
 
-    def _unload(self, partition: int, has_log: bool) -> None:
-        shard = self._shards.pop(partition, None)
-        if shard is not None:
-            if has_log:
-                self._observe_state(shard)
-            shard.is_dropped = True
-            self.on_unloaded(shard)
-            self._observe("txn-coordinator-unloaded", shard)
+    def _unload(self, shard: TransactionShard, failure: str | None = None) -> None:
+        del self._shards[shard.index]
+        shard.is_dropped = True
+        self.on_unloaded(shard)
+        self._observe("txn-coordinator-unloaded", shard)
 
-    def _load_later(self, shard: TransactionShard) -> None:
-        """Schedule the next step of the load after the time of a disk read."""
-        simulation = self._node.simulation
-        stream = simulation.streams(f"transaction loads {self._node.node_id}")
-        latencies = simulation.latencies
-        self._node.schedule(latencies.sample_us(latencies.fsync_latency_us, stream), self._load, shard)
+    def _add_shard(self, partition: int, epoch: int) -> TransactionShard:
+        shard = self._shards[partition] = TransactionShard(partition, epoch)
+        self._node.at_point("transaction.loading")
+        return shard
 
-    def _load(self, shard: TransactionShard) -> None:
-        if shard.is_dropped:
-            return
-        error, records, end_offset = self._log.read_log(
-            TRANSACTIONS_TOPIC,
-            shard.index,
-            shard.loaded_offset,
-            self._config.transaction_state_log_load_buffer_size,
-            required_leader_epoch=shard.epoch,
-        )
-        if error is not None:
-            return
-        for record in records:
-            assert isinstance(record.key, TxnKey)
-            name = record.key.transactional_id
-            if isinstance(record.value, TxnValue):
-                shard.transactions[name] = Transaction(shard, name, record.value, True)
-            else:
-                shard.transactions.pop(name, None)
-        shard.loaded_offset = records[-1].offset + 1 if records else end_offset
-        self._node.at_point("transaction.log-read")
-        if shard.loaded_offset < end_offset:
-            self._load_later(shard)
+    def replay(self, shard: TransactionShard, record: Record) -> None:
+        assert isinstance(record.key, TxnKey)
+        name = record.key.transactional_id
+        if isinstance(record.value, TxnValue):
+            shard.transactions[name] = Transaction(shard, name, record.value, True)
         else:
-            shard.is_read = True
-            self._serve_if_replicated(shard)
+            shard.transactions.pop(name, None)
+
+    def _install(self, load: Load[TransactionShard]) -> None:
+        shard = load.shard
+        if self._shards.get(shard.index) not in (None, shard):
+            if any(self.is_current(later.shard) for later in self.loads_of(shard.index)):
+                return
+            self._unload(self._shards[shard.index])
+        self._shards[shard.index] = shard
+        shard.loaded_offset, shard.is_read, shard.is_dropped = load.position, True, False
+        self._serve_if_replicated(shard)
 
     def _serve_if_replicated(self, shard: TransactionShard) -> None:
         if shard.is_dropped or shard.is_loaded:
             return
-        committed = self._log.read_log(TRANSACTIONS_TOPIC, shard.index, shard.loaded_offset, 0, "high_watermark")[2]
+        _, _, committed = self._log.read_log(
+            TRANSACTIONS_TOPIC, shard.index, shard.loaded_offset, 0, "high_watermark", shard.epoch
+        )
         if self.is_replicated(shard, committed):
             shard.is_loaded = True
             self._observe(
@@ -284,8 +278,11 @@ class TransactionStateManager:
             self._observe_state(shard)
 
     def _observe_state(self, shard: TransactionShard) -> None:
-        """Record the state of each id. `unsettled` has the ids whose last append is pending or has failed."""
-        if shard.is_loaded:
+        """Record the state of each id. `unsettled` has the ids whose last append is pending or has failed.
+
+        In a later epoch of the replica, the log may have changed.
+        """
+        if shard.is_loaded and shard.epoch == self._announced[shard.index]:
             ids = [(str(TxnKey(name)), one) for name, one in shard.transactions.items()]
             self._observe(
                 "derived-state",

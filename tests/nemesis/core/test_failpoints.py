@@ -50,7 +50,7 @@ def test_every_call_names_its_point_in_a_form_that_this_test_finds() -> None:
         for call in re.findall(r"\.at_point\((.*)\)\n", path.read_text(encoding="utf-8"))
     ]
     others = [call for call in calls if not _NAME.search(call)]
-    assert sorted(others) == ["COMMIT_ANSWERED", "_POINTS[state]", "point"]
+    assert sorted(others) == ["COMMIT_ANSWERED", "_POINTS[state]", "point", "self.read_point"]
     assert len(calls) > len(others)
 
 

@@ -278,7 +278,7 @@ class GroupMembership(GroupRebalance):
                 error = errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
             if error in (None, errors.REBALANCE_IN_PROGRESS):
                 group.members[request.member_id].heard_us = self._node.now_us
-        reply.send(GroupResponse(error))
+        self._log.answer_heartbeat(shard, error, reply)
 
     def leave(self, shard: GroupPartition, request: LeaveGroupRequest, reply: Reply) -> None:
         """Handle LeaveGroup. An admin request has only an instance id, and removes its current member (KIP-345)."""

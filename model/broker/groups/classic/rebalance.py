@@ -25,6 +25,7 @@ from fencepost.model.broker.groups.classic_state import (
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
@@ -35,7 +36,10 @@ class GroupLog(Protocol):
     """Where a group's metadata is written."""
 
     def append(self, shard: GroupPartition, records: list[KeyValue]) -> Write:
-        """Append with acks=all in the coordinator's epoch."""
+        """Append in the coordinator's epoch."""
+
+    def answer_heartbeat(self, shard: GroupPartition, error: str | None, reply: Reply) -> None:
+        """Answer a classic heartbeat, which may have to wait for earlier writes."""
 
 
 class GroupRebalance:
@@ -194,7 +198,7 @@ class GroupRebalance:
             self._begin_generation(shard, group, [member.member_id for member in replaced])
         else:
             self._observe_expelled(shard, group, replaced)
-            group.state, group.emptied_us = EMPTY, self._node.wall_us
+            group.state, group.emptied_us, group.protocol_name = EMPTY, self._node.wall_us, ""
             # The write may fail. That is harmless: after a failover the removed members would expire again.
             self._log.append(shard, [(GroupKey(group.group_id), group.persisted({}, {}, False))])
         self._node.at_point("coordinator.rebalanced")

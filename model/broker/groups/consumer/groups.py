@@ -186,7 +186,7 @@ class ConsumerGroups(ConsumerHeartbeats):
                 error = errors.REBALANCE_IN_PROGRESS
                 if session.rebalance_timer is None:
                     self.set_rebalance_timer(shard, group, request.member_id, True)
-        reply.send(GroupResponse(error))
+        self._log.answer_heartbeat(shard, error, reply)
 
     def must_rejoin(self, group: ConsumerGroup, member_id: str) -> bool:
         """Return whether a classic member has an old epoch, must revoke, or can get all its pending partitions."""

@@ -64,6 +64,10 @@ class ConsumerHeartbeats(ConsumerMembership):
         group = shard.consumer_groups.get(request.group)
         change = None if group is None else GroupChange(shard, group)
         if change is None and request.member_epoch == JOIN_EPOCH:
+            classic = shard.groups.get(request.group)
+            if classic and classic.members and self._can_upgrade(classic) and self.fails_to_upgrade(classic):
+                reply.send(ConsumerGroupHeartbeatResponse(errors.UNKNOWN_SERVER_ERROR))
+                return
             change = self._new_group(shard, request.group)
         error = errors.GROUP_ID_NOT_FOUND if change is None else self._heartbeat_error(change.group, member_id, request)
         if change is None or error is not None:
@@ -137,6 +141,10 @@ class ConsumerHeartbeats(ConsumerMembership):
             if self.keeps_assignment(classic, change.group, topics):
                 self.put(change, GROUP, "", GroupEpoch(classic.generation, topics))
         return change
+
+    def fails_to_upgrade(self, classic: Group) -> bool:
+        """Return whether the conversion of a group with members throws: never, even if it has no protocol yet."""
+        return False
 
     def keeps_assignment(self, classic: Group, group: ConsumerGroup, topics: tuple[SubscribedTopic, ...]) -> bool:
         """Return whether the classic assignment can remain the target: it is complete. Kafka lacks this check."""

@@ -15,6 +15,7 @@ from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Wr
 from fencepost.model.broker.groups.settings import GroupSettings
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.component import Component
+from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
@@ -27,10 +28,13 @@ class ConsumerGroupLog(Protocol):
     """Where the records are written."""
 
     def append(self, shard: GroupPartition, records: list[KeyValue]) -> Write:
-        """Append one batch with acks=all in the coordinator's epoch."""
+        """Append one batch in the coordinator's epoch."""
 
     def await_commit(self, shard: GroupPartition) -> Write:
         """Return a write without records that ends when all earlier ones are committed."""
+
+    def answer_heartbeat(self, shard: GroupPartition, error: str | None, reply: Reply) -> None:
+        """Answer a classic heartbeat, which may have to wait for earlier writes."""
 
 
 class ConsumerProtocolUse:

@@ -13,6 +13,7 @@ from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.histories.event import Event
+from fencepost.model.broker.groups.loader import GroupLoader
 
 FOLLOWS, TRUE, SPURIOUS = "GroupFollowsRequests", "GroupResponseIsTrue", "NoSpuriousMemberFencing"
 STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
@@ -189,7 +190,10 @@ def test_an_offset_expires_only_in_a_stable_group_that_does_not_read_its_topic(a
     assert {*broken_rules(header, [*events[: last.index + 1], expiry], ClassicRequests)} == rules
 
 
-def test_a_removal_is_not_due_after_the_minimum_isr_was_raised_above_the_isr():
+@pytest.mark.parametrize("refuses", [True, False])
+def test_a_removal_is_not_due_while_a_raised_minimum_isr_refuses_its_record(monkeypatch, refuses):
+    """Coordinators refuse the append only before 4.0."""
+    monkeypatch.setattr(GroupLoader, "needs_min_isr_to_append", lambda _: refuses)
     raised = {"f": "alter-broker-config", "key": "default", "name": "min.insync.replicas", "value": "3"}
     execution = group_run(
         {"group.protocol": "consumer"},
@@ -201,4 +205,20 @@ def test_a_removal_is_not_due_after_the_minimum_isr_was_raised_above_the_isr():
     )
     result = result_of(execution.header, execution.recorder.events, Sessions)
     assert not result.violations
-    assert ("SilentMemberRemoved", "postponed-by-fault") in result.unchecked
+    assert (("SilentMemberRemoved", "postponed-by-fault") in result.unchecked) == refuses
+
+
+def test_a_heartbeat_is_judged_by_the_group_at_its_arrival():
+    """Its response may wait for earlier writes. Here another member's JoinGroup arrives meanwhile."""
+    events = run("classic").recorder.events
+    asked = next(one for one in events if one.f == REQUEST and one.value["api"] == "heartbeat")
+    answer = events[asked.index + 1]
+    join = asked._replace(value={**asked.value, "request": 999, "api": "join", "member": ""})
+
+    def rules(*last: Event) -> list[str]:
+        numbered = [one._replace(index=index) for index, one in enumerate(last, asked.index)]
+        return broken_rules(run("classic").header, [*events[: asked.index], *numbered], ClassicRequests)
+
+    assert (answer.f, answer.error) == (RESPONSE, None)
+    assert rules(asked, join, answer) == []
+    assert rules(join, asked, answer) == [TRUE]

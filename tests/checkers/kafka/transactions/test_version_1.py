@@ -15,7 +15,9 @@ from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 
 
-@pytest.mark.parametrize(("bug_id", "is_named"), [("KAFKA-17754", True), ("KAFKA-6119", False)])
+@pytest.mark.parametrize(
+    ("bug_id", "is_named"), [("KAFKA-17754", True), ("KAFKA-6119", False), ("TXN-PARTIAL-LOAD", False)]
+)
 def test_only_a_delayed_request_is_the_known_flaw(bug_id, is_named):
     results = run(bug_reproduction(bug_id).run).results
     messages = [violation.message for result in results for violation in result.violations]

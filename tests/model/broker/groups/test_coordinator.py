@@ -6,6 +6,7 @@ import pytest
 from live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.histories.group_partitions import group_partition, java_hash
+from fencepost.model.broker.coordinator_loads import Unloading
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     FindCoordinatorRequest,
@@ -180,7 +181,7 @@ def test_an_overtaken_resignation_does_not_unload_a_newer_coordinator() -> None:
         assert server is not None
         partition = group_partition(GROUP, 3)
         server.coordinator._elected(partition, 7)
-        server.coordinator._resigned(partition, 6)
+        server.coordinator._resigned(partition, 6, Unloading.RESIGNATION)
         assert (partition in server.coordinator._shards) is served
 
 

@@ -4,6 +4,7 @@ import pytest
 from group_broker import A_WHILE_US, CLICKS, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition, java_hash
+from fencepost.model.broker.coordinator_loads import Unloading
 from fencepost.model.broker.groups.records import (
     GroupKey,
     GroupValue,
@@ -112,6 +113,7 @@ def test_a_loaded_group_is_stable_with_its_generation_and_assignment() -> None:
     member = MemberValue("m1", "i1", 5_000_000, 30_000_000, ("orders",), (ORDERS,))
     broker.log.write((GroupKey("g"), GroupValue(4, "m1", (member,))))
     broker.serve()
+    broker.log.commit()
     assert broker.heartbeat("m1", 4, "i1").error is None
     assert broker.sync("m1", 4, instance="i1").only.assignment == (ORDERS,)
     broker.run(6_000_000)
@@ -157,15 +159,15 @@ def test_a_removed_replica_resigns_in_the_last_announced_epoch() -> None:
 def test_a_resignation_that_is_overtaken_does_not_undo_the_newer_election() -> None:
     broker = group_broker()
     broker.serve(3)
-    broker.coordinator._resigned(0, 2)
+    broker.coordinator._resigned(0, 2, Unloading.RESIGNATION)
     assert is_served(broker)
-    broker.coordinator._resigned(0, 3)
+    broker.coordinator._resigned(0, 3, Unloading.RESIGNATION)
     assert not is_served(broker), "an equal epoch passes"
 
 
 def test_an_election_that_is_overtaken_does_not_bring_an_old_epoch_back() -> None:
     broker = group_broker()
-    broker.coordinator._resigned(0, 2)
+    broker.coordinator._resigned(0, 2, Unloading.RESIGNATION)
     broker.coordinator._elected(0, 1)
     broker.run(A_WHILE_US)
     assert not broker.seen("coordinator-loading")
@@ -176,8 +178,7 @@ def test_an_election_after_a_gap_reloads_while_the_resignation_is_still_queued()
     broker.log.commits_at_once = True
     broker.commit_offset(5)
     broker.log.write(offset_record(8))
-    broker.log.leader_epoch = 3
-    broker.coordinator._elected(0, 3)
+    broker.log.lead(3)
     broker.run(A_WHILE_US)
     broker.log.commit()
     assert broker.committed() == 8

@@ -59,6 +59,13 @@ def test_the_last_epoch_is_followed_by_a_new_producer_id() -> None:
     assert live.init(last) == live.init(last) == rotated
 
 
+def test_in_kafka_only_one_retry_survives_a_new_producer_id() -> None:
+    live = TransactionalCluster(1, ("TXN-SECOND-RETRY",), fencepost_producer_epoch_max="3")
+    last = [live.init() for _ in range(3)][-1]
+    assert live.init(last) == live.init(last)
+    assert live.ask(live.coordinator(), init(held=last)).error == errors.PRODUCER_FENCED
+
+
 def test_partitions_are_added_all_or_none_and_verified() -> None:
     live = TransactionalCluster(1)
     producer = live.init()

@@ -97,6 +97,7 @@ def test_an_assignment_that_times_out_begins_a_new_rebalance() -> None:
     syncing = broker.sync(member, 1, ((member, (("orders", 0),)),))
     broker.run(CONFIG.offsets_commit_timeout_us)
     assert syncing.error == errors.COORDINATOR_NOT_AVAILABLE
+    broker.log.commit()
     assert broker.heartbeat(member, 1).error == errors.REBALANCE_IN_PROGRESS
 
 
@@ -206,7 +207,7 @@ def test_the_last_member_that_goes_leaves_an_empty_group_in_the_log() -> None:
     broker = loaded_broker()
     members = broker.form_group(None)
     broker.run(SESSION_US)
-    assert broker.log.records[-1].value == GroupValue(2, None, (), broker.wall_us)
+    assert broker.log.records[-1].value == GroupValue(2, None, (), broker.wall_us, protocol_name="")
     assert broker.heartbeat(members[0], 2).error == errors.UNKNOWN_MEMBER_ID
 
 
