@@ -87,7 +87,9 @@ class FollowingClient:
             if not (may_repeat and is_expected) or time.monotonic() > until_s or self._stopping.wait(_BACKOFF_S):
                 break
             operation = operation.without("restart")
-        if wanted is not None and outcome != wanted:
+        # While it joins its group, a simulated poll times out, and a real one returns nothing.
+        is_empty_poll = operation.f == "poll" and wanted is not None and not (outcome.polled or wanted.polled)
+        if wanted not in (None, outcome) and not is_empty_poll:
             self._differs(f"{step} at {seconds(step.at_us)} {outcome}; in the simulation it {wanted}")
         self._busy_until_s = time.monotonic() + (step.operation.busy_us or 0) * self._pace.factor / 1_000_000
         self.finished += 1

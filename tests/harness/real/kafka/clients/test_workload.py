@@ -1,13 +1,21 @@
 """The workload of real clients."""
 
+import pytest
+
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
 from fencepost.harness.real.kafka.clients.workload import for_real_clients, renamed
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.workload.clients import generate_workload, partitions_of
+from fencepost.histories.transaction_steps import Send
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.faults import Fault
 
 
 def test_after_the_faults_writes_and_reads_are_retried_and_no_service_is_skipped() -> None:
@@ -40,3 +48,26 @@ def test_on_an_existing_cluster_only_own_names_are_touched() -> None:
         Op("final-offsets", group="own-billing", partitions=[("own-orders", 0)]),
         Op("describe-topics"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("has_own_servers", "fault", "is_there"),
+    [
+        (True, Fault("kill", 1, 0, target="broker"), True),
+        (False, Fault("kill", 1, 0, target="broker"), False),
+        (True, Fault("kill", 0, 0, target="broker", remains=True), False),
+        (True, Fault("wiped-disk", 1, 0, target="broker"), False),
+    ],
+)
+def test_transactions_use_an_unreplicated_topic_where_it_can_come_back(
+    has_own_servers: bool, fault: Fault, is_there: bool
+) -> None:
+    spec = RealRunSpec("kafka", "kraft", "", 1, 30_000_000, [fault])
+    choice = ClientChoice(has_transactions=True, consumer={"isolation.level": "read_committed"})
+    config, topics = config_of(RunSpec(seed=1)), {"min.insync.replicas": "2"}
+    plan = WorkloadPlan(spec, Shape(), config, topics, 100, choice=choice, has_own_servers=has_own_servers)
+    operations = [operation for own in plan.operations() for operation in own]
+    single = [one for one in operations if one.f == "create-topic" and one.replication_factor == 1]
+    assert [one.configs for one in single] == ([{"min.insync.replicas": "1"}] if is_there else [])
+    written = {step.topic for one in operations for step in one.steps if isinstance(step, Send)}
+    assert {one.key for one in single} <= written <= {one.topic for one in operations if one.f == "final-read"}

@@ -45,11 +45,11 @@ pytestmark = pytest.mark.needs("namespaces")
 
 
 def _run_schedule(
-    folder: Path, schedule: list[dict[str, Any]], *arguments: str, duration: str = "24s"
+    folder: Path, schedule: list[dict[str, Any]], *arguments: str, duration: str = "24s", version: str = _VERSION
 ) -> dict[str, Any]:
     """Run with that schedule and return the JSON report."""
     (folder / "schedule.json").write_text(json.dumps(schedule))
-    return _run(folder, "--kafka-version", _VERSION, "--duration", duration, "--schedule", "schedule.json", *arguments)
+    return _run(folder, "--kafka-version", version, "--duration", duration, "--schedule", "schedule.json", *arguments)
 
 
 def _run(folder: Path, *arguments: str) -> dict[str, Any]:
@@ -261,7 +261,8 @@ def test_a_reproduction_shows_its_flaw_and_its_control_does_not(tmp_path: Path, 
 def test_the_clients_of_librdkafka_are_valid_when_a_leader_is_cut_off(
     tmp_path: Path, arguments: tuple[str, ...], operations: set[str]
 ) -> None:
-    report = _run_schedule(tmp_path, _CUT_OFF, "--combined", *arguments)
+    # 4.4.0 has KAFKA-20734, which the unreplicated topic of the transactions can trigger.
+    report = _run_schedule(tmp_path, _CUT_OFF, "--combined", *arguments, version="4.2.0")
     assert report["violations"] == []
     assert operations < set(report["coverage"]["operations"])
 
