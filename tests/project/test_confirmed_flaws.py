@@ -13,6 +13,7 @@ _CONFIRMED += _PAGE.partition("\n## Reported by others\n")[2].partition("\n### R
 #: A flaw's heading -> its text.
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:])
 _REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"
+_OF_CATALOGUE = _REAL_RUNS.parents[1] / "written" / "test_on_real_brokers.py"
 
 
 def is_run_on_real_brokers(command: str) -> bool:
@@ -21,6 +22,8 @@ def is_run_on_real_brokers(command: str) -> bool:
     if words[0] == "pytest":
         return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
+    if f'"{name}"' in _OF_CATALOGUE.read_text().partition("_FIVE = ")[2].partition(")")[0]:
+        return True
     return any(form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"'))
 
 

@@ -10,7 +10,7 @@ from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster, placed
 from fencepost.harness.real.kafka.written.pace import Pace
 from fencepost.harness.real.kafka.written.rehearsal import Ending, Invoke, Outcome
-from fencepost.histories.event import FAIL
+from fencepost.histories.event import FAIL, OK
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.transaction_steps import SendPositions
 from fencepost.histories.workload import Op
@@ -117,6 +117,8 @@ class FollowingClient:
         error = application.do(operation)
         if (completion := application.last_completion) is None or completion is before:
             return Outcome(Ending.SKIPPED), False
+        if operation.output and completion.type != OK:
+            self._transactions.member.return_to_committed()  # as a simulated worker does
         return Outcome.of(completion), completion.type == FAIL and operation.f != "txn" and not is_refusal(error)
 
     def _pause(self, _time_us: int) -> None:

@@ -24,6 +24,7 @@ from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.nemesis.core.faults import Fault
@@ -52,7 +53,7 @@ class Outcome(NamedTuple):
         return cls(Ending.SUCCEEDED if is_intended else Ending.FAILED, tuple(filter(None, sizes)))
 
     def __str__(self) -> str:
-        return f"{self.ending} and polled {sum(self.polled)} records" if self.polled else self.ending
+        return f"{self.ending} and polled {count(sum(self.polled), 'record')}" if self.polled else self.ending
 
 
 @dataclass(kw_only=True)

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.consumer import Answer, name, parse_partition
@@ -201,6 +201,19 @@ class Member:
             if partition in self._positions:
                 self._positions[partition] = min(self._positions[partition], found[0][0])
                 self.consumer.seek(*with_offsets({partition: self._positions[partition]}))
+
+    def return_to_committed(self) -> None:
+        """Make the next poll begin at the group's committed offsets. A consumer that cannot get them is closed."""
+        if not self.assignment:
+            return
+        timeout_s = self._connector.clients.default_api_timeout_us / 1_000_000
+        try:
+            for place in self.consumer.committed(with_offsets(dict.fromkeys(self.assignment, 0)), timeout_s):
+                offset = OFFSET_BEGINNING if place.offset < 0 else place.offset
+                self.consumer.seek(TopicPartition(place.topic, place.partition, offset))
+        except KafkaException:
+            self.close()
+        self._positions = {}
 
     def subscribe(self, operation: Op) -> Answer:
         """Join the group and wait for an assignment."""
