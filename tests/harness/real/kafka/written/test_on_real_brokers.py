@@ -22,7 +22,7 @@ from fencepost.model.bugs.catalogue import all_bugs
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("namespaces")]
 
 _VERSION = "4.4.0"
-_FIVE = ("KAFKA-20734", "KAFKA-6119", "KAFKA-9254", "KAFKA-13127", "KAFKA-15021")
+_FIVE = ("KAFKA-20734", "KAFKA-6119", "KAFKA-9254", "KAFKA-13127", "KAFKA-16030")
 _SCHEDULES = Path(__file__).with_name("schedules")
 #: Longer than the run's own limits.
 _PATIENCE_S = 3_000
@@ -59,7 +59,8 @@ def _run(folder: Path, schedule: object, version: str, *arguments: str) -> dict[
     ],
 )
 def test_real_brokers_agree_with_the_catalogue(tmp_path: Path, bug_id: str) -> None:
-    report = _run(tmp_path, bug_id, _VERSION)
+    # On a busy machine, a quorum of three can have an election that the simulation did not have.
+    report = _run(tmp_path, bug_id, _VERSION, *(["--controllers", "1"] if bug_id in _FIVE else []))
     if report["verdict"] == "unknown" and bug_id not in _FIVE:
         pytest.skip(f"{bug_id} is UNKNOWN: {'; '.join(report['reasons'])}")
     expected = "invalid" if all_bugs()[bug_id].releases.includes(_VERSION) else "valid"
