@@ -9,10 +9,12 @@ the record's position, and a `TopicName` for each name.
 
 *MetadataWritesLinearizable.* On real servers, only creations, deletions and settings of topics are checked. A write
 that starts after another one was acknowledged must be committed after it, and a name belongs to one topic at a time. A
-record is left out if it matches no request, or several acknowledged ones.
+record is left out if it matches no request, or several acknowledged ones. In KRaft, an acknowledged creation may lack
+its record only at the end of the log that was read.
 """
 
 from dataclasses import dataclass
+from itertools import chain
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -28,6 +30,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
 _LOG = Log()
@@ -186,8 +189,28 @@ class ClientMetadata(SearchingChecker):
                 created_us.setdefault(topic_id, call.time_us)
                 change = Operation(call.time_us, ret.time_us, record.f.partition("-")[0], topic_id, None, call.process)
                 names.setdefault(record.key, []).append(change)
+        if not self._with_zookeeper:
+            self._check_unrecorded(appends, names)
         self._check(appends, names, end)
         return resolved
+
+    def _check_unrecorded(self, appends: list[Operation], names: dict[str, list[Operation]]) -> None:
+        """Report each acknowledged creation that the log has passed over. Add the other unrecorded ones to `names`."""
+        latest = max(appends, key=lambda append: append.call, default=None)
+        for write in chain.from_iterable(self._writes.values()):
+            call, done = write.invocation, write.success
+            if not isinstance(done, ev.CreateTopic) or done.topic_id in self._names:
+                continue
+            if latest is not None and latest.call > done.time_us:
+                self.compared(LINEARIZABLE)
+                message = (
+                    f"At {seconds(done.time_us)} the creation of {done.key} ({done.topic_id}) was acknowledged. The "
+                    f"committed metadata lacks it, but has the later {latest.argument}."
+                )
+                self.report(LINEARIZABLE, message, done, (call.index,))
+            elif all(one.invocation.index > done.index for one in self._writes.get(("delete-topic", done.key), ())):
+                creation = Operation(call.time_us, done.time_us, "create", done.topic_id, None, call.process)
+                names.setdefault(done.key, []).append(creation)
 
     def _successful_authors(self, record: _Record, writes: list[_Write]) -> list[_Write]:
         """Return the acknowledged writes that can have produced a metadata record.

@@ -64,6 +64,28 @@ def test_writes_one_after_the_other() -> None:
     assert (history.found(), history.result().notes) == ({}, [])
 
 
+@pytest.mark.parametrize(
+    ("steps", "is_valid"),
+    [
+        ("other unrecorded", True),
+        ("unrecorded other", False),
+        ("same unrecorded", False),
+        ("same deletion unrecorded", True),
+    ],
+)
+def test_an_acknowledged_creation_lacks_its_record_only_at_the_end_of_the_log(steps: str, is_valid: bool) -> None:
+    history = Writes()
+    for step in steps.split():
+        if step == "unrecorded":
+            history.begins("create-topic", "a")
+            history.ends_topic("create-topic", "a", 2, OK, 1)
+        elif step == "deletion":
+            history.begins("delete-topic", "a", 2)
+        else:
+            history.creates("a" if step == "same" else "b")
+    assert history.found() == ({} if is_valid else {RULE: 1})
+
+
 def test_a_later_write_is_committed_after_an_earlier_one() -> None:
     """The alteration began after the creation was answered, and is committed before it."""
     history = Writes()
