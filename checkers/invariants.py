@@ -37,7 +37,13 @@ class Counterexample(NamedTuple):
 
 
 def single_controller(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
-    """At most one process acts as the controller in each controller epoch."""
+    """Each controller epoch has one controller, which commits nothing that it began after a later one had committed."""
+    yield from _second_controllers(header, events)
+    yield from _late_commits_of_quorum(events)
+    yield from _late_commits_in_zookeeper(header, events)
+
+
+def _second_controllers(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
     starts = Counter[int]()
     owners: dict[Hashable, tuple[int, int]] = {}
     for event in events:
@@ -49,6 +55,29 @@ def single_controller(header: Header, events: Sequence[Event]) -> Iterator[Count
             epoch, process = event.controller_epoch, (event.node, starts[event.node])
             if (owner := owners.setdefault((is_of_quorum or header.mode == "kraft", epoch), process)) != process:
                 yield Counterexample(event, f"node {event.node} acts in epoch {epoch}, as node {owner[0]} did before")
+
+
+def _late_commits_of_quorum(events: Sequence[Event]) -> Iterator[Counterexample]:
+    """A write begins when the leader appends it, and is committed when its high watermark passes it."""
+    newest, late = -1, dict[tuple[int, int], int]()
+    for event in events:
+        if isinstance(event, ev.RaftAppend) and event.leader_epoch < newest:
+            late.setdefault((event.node, event.leader_epoch), event.base_offset)
+        elif isinstance(event, ev.RaftHighWatermark) and event.state == "leader":
+            newest = max(newest, epoch := event.leader_epoch)
+            if event.high_watermark > late.get((event.node, epoch), sys.maxsize):
+                yield Counterexample(event, f"node {event.node} commits in epoch {epoch}, after epoch {newest} has")
+
+
+def _late_commits_in_zookeeper(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    """A write begins and is committed at its place in ZooKeeper's log."""
+    writes = [one for one in events if isinstance(one, ev.MetadataWrite) and one.base_offset >= 0]
+    newest = -1
+    for write in sorted(writes, key=lambda one: one.base_offset):
+        if header.mode == "zk" or (header.zookeepers and write.node not in header.controllers):
+            newest = max(newest, epoch := write.controller_epoch)
+            if epoch < newest:
+                yield Counterexample(write, f"node {write.node} commits in epoch {epoch}, after epoch {newest} has")
 
 
 def epoch_fencing(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:

@@ -148,6 +148,8 @@ class Header(_TypedObject):
     racks: Mapping[str, Sequence[int]] = _NOTHING
     #: The replicas that the spec has pinned for the partitions of some topics.
     assignments: Mapping[str, Sequence[Sequence[int]]] = _NOTHING
+    #: The simulated release has ONLY-VOTER-UNSYNCED, so the only voter of a quorum commits before its fsync.
+    only_voter_commits_early: bool = False
     #: The formula that gives a group or a transactional id its partition.
     coordinator_hash: CoordinatorHash = MASKED
     #: The configuration, in Kafka's names and units.

@@ -132,6 +132,11 @@ QUORUM_WIPED = Reason(
 WIPED_DISK = Reason(
     "wiped-disk", "a voter lost its disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk."
 )
+EARLY_COMMIT = Reason(
+    "only-voter-unsynced",
+    "the only voter commits before its fsync",
+    "As released, a single voter commits its latest append before the fsync. If that is lost, it is a violation.",
+)
 MAJORITY_LOST = Reason(
     "majority-lost",
     "the quorum had lost its majority",
@@ -228,6 +233,7 @@ REASONS = (
     UNCLEAN_ELECTION,
     QUORUM_WIPED,
     WIPED_DISK,
+    EARLY_COMMIT,
     MAJORITY_LOST,
     NODE_MISSING,
     UNREGISTERED,

@@ -31,7 +31,7 @@ _OF_ONE_LOG = (
     *("ElectionSafety", "SingleLeader", "SingleControllerPerEpoch", "ControllerStateIsPrefix", "NoSupersededRole"),
     *("LogMatching", "ConsistentCommittedData", "MonotonicHighWatermark", "SnapshotEquivalence", "NoStaleAuthority"),
     *("StateMachineDeterminism", "MetadataLogMatching", "MetadataMatchesRecords", "BootstrapRecordsPresent"),
-    *("ZkOneLeaderPerEpoch", "ZkLogMatching", "ZkTotalOrder"),
+    *("NoSplitBrain", "ZkOneLeaderPerEpoch", "ZkLogMatching", "ZkTotalOrder"),
 )
 #: A pattern of settings -> the rules that take their values from the header. `BrokerSettings` knows the defaults of
 #: topics for each broker, and the limits of recovery are those of the slowest node.

@@ -47,6 +47,7 @@ from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
 from fencepost.checkers.kafka.metadata.resignation import Resignations
 from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
+from fencepost.checkers.kafka.metadata.split_brain import SplitBrain
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
 from fencepost.checkers.kafka.metadata.superseded_roles import SupersededRoles
 from fencepost.checkers.kafka.metadata.topic_records import TopicRecords
@@ -134,6 +135,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     StaleLeader,
     LeaderStability,
     SingleController,
+    SplitBrain,
     ControllerState,
     ZkWriteFencing,
     EpochFencing,

@@ -15,6 +15,7 @@ from fencepost.model.kernel.composition import Composer
 #: The modules beside this one that export `BUGS`.
 AREAS = (
     "raft",
+    "raft_flaws",
     "controller",
     "kraft_broker",
     "zk_controller",

@@ -244,18 +244,26 @@ class ReplicaCore(Component):
     # --- start-up -------------------------------------------------------------------------------------------------
 
     def initial_role(self) -> Role:
-        """Return the state after a start (QuorumState.initialize). A stored leader takes precedence over a vote."""
+        """Return the state after a start (QuorumState.initialize)."""
         election: ElectionState = self._election_file.value
         epoch = election.leader_epoch
         if epoch < self.log.last_epoch:
             return Role(UNATTACHED, self.log.last_epoch, None, None)
         if self.is_former_leader(election):
             return Role(RESIGNED, epoch, self.node_id, election.voted_id)
-        if election.leader_id is not None and election.leader_id != self.node_id:
-            return Role(FOLLOWER, epoch, election.leader_id, election.voted_id)
-        if election.voted_id == self.node_id:
+        leader_id = None if election.leader_id == self.node_id else election.leader_id
+        if election.voted_id == self.node_id and (leader_id is None or not self.remembers_lost_election()):
             return Role(CANDIDATE, epoch, None, self.node_id)
-        return Role(UNATTACHED, epoch, None, election.voted_id)
+        # Only the voter set has the leader's address. Without that, the replica asks the bootstrap servers.
+        return Role(FOLLOWER if leader_id in self.voters else UNATTACHED, epoch, leader_id, election.voted_id)
+
+    def remembers_lost_election(self) -> bool:
+        """Return whether a stored leader takes precedence over this replica's vote for itself in that epoch."""
+        return True
+
+    def may_start_as_candidate(self) -> bool:
+        """Return whether a replica can resume its election after a start, although it may no longer be a voter."""
+        return True
 
     def is_former_leader(self, election: ElectionState) -> bool:
         """Return whether this replica led the stored epoch. If so, it must not lead or vote in that epoch again."""
@@ -339,13 +347,17 @@ class ReplicaCore(Component):
             return epoch == self.epoch and self.leader_id == self.node_id
         return epoch != self.epoch or leader_id is None or self.leader_id is None or leader_id == self.leader_id
 
+    def _lacks_leader(self) -> bool:
+        """Return whether the epoch's leader or its address is unknown."""
+        return self.leader_id is None or self.state == UNATTACHED
+
     def _maybe_transition(self, leader_id: int | None, epoch: int, then: Then, *args: Any) -> None:
         """Adopt a higher epoch, or the leader of the current epoch if it was unknown. Then call `then`."""
         if not self.is_consistent_leader(epoch, leader_id):
             self._fail(f"replica {leader_id} is named as the leader of epoch {epoch}, against {self.leader_id}")
         elif epoch > self.epoch and leader_id is None:
             self._become_unattached(epoch, then, *args)
-        elif leader_id is not None and (epoch > self.epoch or self.leader_id is None):
+        elif leader_id is not None and (epoch > self.epoch or self._lacks_leader()):
             self._become_follower(epoch, leader_id, then, *args)
         else:
             then(*args)
@@ -356,7 +368,7 @@ class ReplicaCore(Component):
             return
         if epoch > self.epoch or error in (errors.FENCED_LEADER_EPOCH, errors.NOT_LEADER_OR_FOLLOWER):
             self._maybe_transition(leader_id, epoch, self._nothing)
-        elif leader_id is not None and self.leader_id is None:
+        elif leader_id is not None and self._lacks_leader():
             if error is None:
                 self._maybe_transition(leader_id, epoch, then, *args)
             else:

@@ -23,7 +23,7 @@ from fencepost.model.protocol.raft import (
     SnapshotId,
     UpdateVoterRequest,
 )
-from fencepost.model.raft.core import CHANNEL, FOLLOWER, ReplicaCore
+from fencepost.model.raft.core import CHANNEL, FOLLOWER, UNATTACHED, ReplicaCore
 from fencepost.model.raft.snapshots import Snapshot
 
 READY, IN_FLIGHT, BACKING_OFF = range(3)
@@ -144,10 +144,17 @@ class FollowerRole(ReplicaCore):
             return
         error, epoch = response.error, response.leader_epoch
         current = self._note_answer(number, destination, error, True)
-        if error is None and epoch == self.epoch and self.leader_id is not None:  # the usual case needs no transition
+        is_from_leader = error is None and epoch == self.epoch and self.leader_id is not None
+        if is_from_leader and self.state != UNATTACHED:  # the usual case needs no transition
             self._use_fetched(response, current)
+        elif is_from_leader and current and not self.follows_stored_leader():
+            self._fail(f"leader {self.leader_id} has answered a fetch, but this replica is not its follower")
         else:
             self._take_response(error, response.leader_id, epoch, self._use_fetched, response, current)
+
+    def follows_stored_leader(self) -> bool:
+        """Return whether an unattached replica follows the leader that it knows only by id, once that answers."""
+        return True
 
     def _use_fetched(self, response: RaftFetchResponse, current: bool) -> None:
         """Apply the leader's response. Ignore it if the fetch was sent in an earlier state."""
@@ -172,9 +179,15 @@ class FollowerRole(ReplicaCore):
             self._fail(f"the log would be cut to {end_offset}, below the high watermark {self.high_watermark}")
             return
         self.log.truncate_to(end_offset)
+        if self.log.voters.next_offset > self.log.end_offset and self.must_reread_voters():
+            self.log.voters.next_offset = self.log.end_offset
         self._refresh_voters()
         self.observe_derived_state()
         self._finish_fetch(None)
+
+    def must_reread_voters(self) -> bool:
+        """Return whether the search for voter sets goes back when records that it has passed are dropped."""
+        return True
 
     def _append_fetched(self, response: RaftFetchResponse) -> None:
         for batch in response.batches:
@@ -280,6 +293,8 @@ class FollowerRole(ReplicaCore):
         """Replace the whole log with a downloaded snapshot that is now durable."""
         log = self.log
         log.snapshots.add(snapshot)
+        if log.voters.next_offset >= snapshot.snapshot_id.end_offset and self.must_reread_voters():
+            log.voters.next_offset = 0
         log.start_at_snapshot(snapshot.snapshot_id)
         self._refresh_voters()
         self.observe_derived_state()

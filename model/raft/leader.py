@@ -2,8 +2,9 @@
 
 A new leader first writes a LeaderChange record. It commits nothing before that record is committed (Raft paper, 5.4.2;
 KAFKA-12619). It sends new records to waiting followers at once. Its own log counts towards the majority only after the
-fsync, because Kafka flushes the log on the same thread (RaftFsync.tla: LeaderFsyncBeforeIncludeInQuorum). A leader
-resigns if no majority has fetched for 1.5 fetch timeouts (CheckQuorum, KAFKA-15489).
+fsync (RaftFsync.tla: LeaderFsyncBeforeIncludeInQuorum). Kafka counts it before, but handles no fetch during the fsync,
+so only a single voter differs (ONLY-VOTER-UNSYNCED). A leader resigns if no majority has fetched for 1.5 fetch timeouts
+(CheckQuorum, KAFKA-15489).
 
 A *parked* fetch waits for new records, as in Kafka's purgatory. An *idle poll* is a parked fetch whose empty rounds are
 not simulated until something *wakes* it (`kernel.long_poll`).
@@ -299,12 +300,19 @@ class LeaderRole(ElectionRole):
             self.log.append(self.node.now_us, batch)
         self._refresh_voters()
         self.node.at_point("raft.leader-appended")
+        if self.is_voter and not self.other_voters and not self.must_sync_as_only_voter():
+            self._leader.end_offsets[self.node_id] = self.log.end_offset
+            self._advance_high_watermark()
         self._complete_parked()
         if delay_us := self.sync_delay_us():
             self.thread.schedule(delay_us, self._sync_later, epoch)
             self._on_leader_synced(epoch)  # what counts of the leader's own log may have grown
         else:
             self.thread.sync(self.log.file, self._on_leader_synced, epoch)
+
+    def must_sync_as_only_voter(self) -> bool:
+        """Return whether the only voter waits for its fsync before it commits what it has appended."""
+        return True
 
     def sync_delay_us(self) -> int:
         """Return how long a leader waits after an append before it syncs its log. Kafka syncs at once."""

@@ -58,8 +58,7 @@ class MetadataLog:
         latest = self.snapshots.latest_id
         if latest is not None and self._is_behind(latest):
             self.start_at_snapshot(latest)
-        else:
-            self._load_voters()
+        self.load_voters()
 
     @property
     def start_offset(self) -> int:
@@ -171,7 +170,7 @@ class MetadataLog:
         return min(own_end_offset, end_offset) if own_epoch == epoch else own_end_offset
 
     def truncate_to(self, end_offset: int) -> None:
-        """Drop every batch that ends after `end_offset`. The log start offset does not change."""
+        """Drop every batch that ends after `end_offset`. The log start offset and `voters.next_offset` stay."""
         end_offset, old_end_offset = max(end_offset, self.start_offset), self.end_offset
         if end_offset < self.end_offset:
             end_offset = max(self.file.entries[end_offset - self.start_offset].base_offset, self.start_offset)
@@ -191,7 +190,8 @@ class MetadataLog:
         old_end_offset, self.end_offset = self.end_offset, snapshot_id.end_offset
         self._epochs.clear()
         self._starts.clear()
-        self._load_voters()
+        if self.voters.next_offset < self.start_offset:
+            self.load_voters()
         if self.witness is not None:
             self.witness.record_start()
             if old_end_offset > self.end_offset:
@@ -238,7 +238,7 @@ class MetadataLog:
                 self._starts.append(offset)
             offset = batch.end_offset
 
-    def _load_voters(self) -> None:
+    def load_voters(self) -> None:
         """Rebuild the voter history from the latest snapshot and the log after it."""
         latest = self.snapshots.latest_id
         snapshot = None if latest is None else self.snapshots.get(latest)

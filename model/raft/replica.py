@@ -9,6 +9,7 @@ The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only P
   A voter with a wrong clock still gets it, because any message makes it notice that its timers have expired.
 - A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process.
   Kafka does not (RAFT-UNSYNCED-START).
+- It has fixes that Kafka lacks for MISSED-VOTERS, ONLY-VOTER-UNSYNCED, REMOVED-CANDIDATE and STORED-LEADER-UNKNOWN.
 - A listener gets the local snapshot at the start, before the high watermark is known. This is safe because a snapshot
   contains only committed records.
 - Mixed versions of Vote and KIP-1166 are not modelled. Cluster ids are compared in `model.procedures.nodes`.
@@ -117,6 +118,8 @@ class RaftReplica(VoterChanges, FollowerRole):
         role = self.initial_role()
         if role.state == FOLLOWER:
             self._enter(role, self._became_follower, (self._nothing, ()))
+        elif role.state == CANDIDATE and not self.may_start_as_candidate():
+            self._fail(f"it cannot start as a candidate of epoch {role.epoch}, because it is not a voter")
         elif role.state == CANDIDATE:
             self._enter(role, self._ask_for_votes, (1,))
         elif role.state == RESIGNED:

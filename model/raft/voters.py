@@ -61,13 +61,19 @@ class VotersEntry(NamedTuple):
 
 
 class VoterHistory:
-    """The voter sets in one log, in order. `latest` is the last of them, or None."""
+    """The voter sets that were read from one log, in order (KRaftControlRecordStateMachine).
 
-    __slots__ = ("_entries", "latest")
+    latest: the last of them, or None.
+    next_offset: where the reading continues. Batches that end before it are taken as read.
+    """
+
+    __slots__ = ("_entries", "_has_gap", "latest", "next_offset")
 
     def __init__(self) -> None:
         self._entries: list[VotersEntry] = []
+        self._has_gap = False
         self.latest: VotersEntry | None = None
+        self.next_offset = 0
 
     @property
     def before_latest(self) -> VoterSet:
@@ -77,9 +83,13 @@ class VoterHistory:
     def note(self, batch: RaftBatch) -> None:
         """Note an appended batch's voter set. Raises ValueError if its majorities may not overlap the last set's."""
         record = batch.records[-1]
+        if batch.end_offset <= self.next_offset:
+            self._has_gap |= isinstance(record, VotersRecord)
+            return
+        self.next_offset = batch.end_offset
         if not isinstance(record, VotersRecord):
             return
-        latest = self.latest
+        latest = None if self._has_gap else self.latest
         if latest is not None and not have_overlapping_majorities(latest.voters, record.voters):
             raise ValueError(
                 f"the voters {format_voters(record.voters)} after {format_voters(latest.voters)}: "
@@ -93,6 +103,7 @@ class VoterHistory:
 
     def load(self, end_offset: int, voters: VoterSet | None) -> None:
         """Restart the history from a snapshot that ends at `end_offset`."""
+        self.next_offset, self._has_gap = end_offset, False
         self._keep([] if voters is None else [VotersEntry(end_offset - 1, voters)])
 
     def _keep(self, entries: list[VotersEntry]) -> None:

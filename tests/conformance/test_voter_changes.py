@@ -68,7 +68,7 @@ class ModelVoters:
 
         self.kill = self._cluster.kill
 
-    def start_both(self) -> None:
+    def start_all(self) -> None:
         for node in (FIRST, SECOND):
             self._cluster.start_node(node)
 
@@ -153,7 +153,7 @@ def remove_leader(quorum: Voters) -> list[object]:
     quorum.kill(FIRST)
     error = quorum.ask(Change(SECOND, False, SECOND))
     alone = lasts(quorum, VotersStatus(SECOND, (FIRST,)))
-    quorum.start_both()
+    quorum.start_all()
     return [error, alone, lasts(quorum, VotersStatus(SECOND, (FIRST,)))]
 
 
@@ -161,13 +161,13 @@ def lock_out(quorum: Voters) -> bool:
     """Remove the leader and restart it before the other voter learns of it. Return whether no leader is elected."""
     quorum.kill(SECOND)
     until(quorum, VotersStatus(FIRST, (FIRST,)))
-    quorum.start_both()
+    quorum.start_all()
     while quorum.ask(Change(FIRST, True, SECOND)) != "DUPLICATE_VOTER":
         quorum.let_time_pass()
     quorum.kill(SECOND)
     quorum.ask(Change(FIRST, False, FIRST))
     quorum.kill(FIRST)
-    quorum.start_both()
+    quorum.start_all()
     return lasts(quorum, None)
 
 

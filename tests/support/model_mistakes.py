@@ -100,6 +100,9 @@ MISTAKES = [
     ),
     Mistake("SingleControllerPerEpoch", "KAFKA-10527", modes=QUORUM),
     Mistake("SingleControllerPerEpoch", "KAFKA-1096", modes="zk"),
+    Mistake("NoSplitBrain", "MISSED-VOTERS", modes="kraft"),
+    Mistake("NoSplitBrain", "KAFKA-6082", modes="zk"),
+    Mistake("NoSplitBrain", "MIG-FENCE", modes="migration"),
     Mistake("MonotonicEpoch", returns("raft.core:ReplicaCore.initial_role", "Role(UNATTACHED, 0, None, None)")),
     Mistake("ControllerStateIsPrefix", "KAFKA-15345"),
     Mistake(

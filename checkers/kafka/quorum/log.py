@@ -9,7 +9,8 @@ Examples of violations:
   another batch at that offset (KAFKA-10527). The rule also requires that epochs never decrease along a log.
 - MajorityReachedHighWatermark: voter 2 fetches past its synced offset, so leader 1 commits offset 7. Voter 2 loses
   power, and only one of three voters has offset 7 (KAFKA-10533). The majority is that of the leader's current voter
-  set, and how far each voter has synced is read from its disk.
+  set, and how far each voter has synced is read from its disk. As released, a single voter always commits just before
+  its fsync (ONLY-VOTER-UNSYNCED). That is counted as not checked, and is a violation once a power loss takes the batch.
 - LeaderCompleteness: leader 1 commits offset 7 in epoch 3. Voter 2 lacks offset 7 and wins epoch 4.
 - CommittedThroughOwnEpoch: the leader of epoch 4 moves its high watermark to the end of a batch of epoch 2, which a
   majority has (Raft 5.4.2, KAFKA-12619). A voter with a batch of epoch 3 there could still be elected.
@@ -338,9 +339,9 @@ class RaftLogRules(BaseChecker):
                 event,
                 (previous.index,),
             )
-        self._high_watermarks[node] = event
         if event.state == "leader":
             self._on_leader_high_watermark(event, node, end)
+        self._high_watermarks[node] = event
         self._compare_committed(event, node, end)
 
     def _on_leader_high_watermark(self, event: ev.RaftHighWatermark, node: int, end: int) -> None:
@@ -414,6 +415,9 @@ class RaftLogRules(BaseChecker):
                 unsynced += f", with {whose} synced only to {end}"
         if len(holders) > len(commit.voters) // 2:
             return
+        if self._is_early_commit(commit, synced.get(commit.node)):
+            self.withdraw(MAJORITY, causes.EARLY_COMMIT)
+            return
         self._require_majority(
             event,
             last,
@@ -423,6 +427,12 @@ class RaftLogRules(BaseChecker):
             f"At {seconds(event.time_us)} leader {commit.node} of epoch {commit.epoch} moved its high watermark to "
             f"{commit.end}{unsynced}",
         )
+
+    def _is_early_commit(self, commit: Commit, synced_end: int | None) -> bool:
+        """Whether the only voter commits before its fsync, as its release does, but has synced its earlier commits."""
+        previous = self._high_watermarks.get(commit.node)
+        is_alone = self.header.only_voter_commits_early and commit.voters == (commit.node,)
+        return is_alone and (previous is None or previous.high_watermark <= (synced_end or 0))
 
     def _require_majority(
         self,

@@ -63,6 +63,7 @@ from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
 from fencepost.model.client.classification import FINAL_READS
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -464,6 +465,8 @@ class Execution:
             header.update(part)
         if spec.procedure is not None:
             header.update(procedure_in_header(spec, header))
+        if ONLY_VOTER_UNSYNCED in (spec.flaws or ()):
+            header.only_voter_commits_early = True
         if spec.assignments:
             header.assignments = {topic: list(map(list, rows)) for topic, rows in spec.assignments.items()}
         if spec.user_rules:

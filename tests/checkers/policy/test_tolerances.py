@@ -385,6 +385,19 @@ def wiped_zookeeper_disk(bug):
     return history.results()
 
 
+@scenario(causes.EARLY_COMMIT, "MajorityReachedHighWatermark")
+def only_voter_commits_before_its_fsync(bug):
+    """Beside: it has not even synced its earlier commit. After: a power loss takes the batch."""
+    history = WrittenHistory(voters=1, only_voter_commits_early=True)
+    history.state(1, "leader", 1)
+    for offset in (0, 1):
+        history.append(1, 1, (offset, 1, "batch"))
+        history.high_watermark(1, offset + 1, 1, "leader", synced=0 if bug == BESIDE else offset)
+    if bug == AFTER:
+        history.lose_power(1, "__cluster_metadata-0", from_offset=1, wiped=False)
+    return history.results()
+
+
 @scenario(causes.WIPED_DISK, "VoteOncePerEpoch")
 def wiped_voter(bug):
     history = WrittenHistory()

@@ -13,6 +13,7 @@ from steps.voters import FETCH_TIMEOUT_S, FIRST, SECOND, Change, VotersStatus
 from testbeds.kraft_nodes import HEAP_MB
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.managed.kraft_cluster import LOGGING
 from real_side.controller import METADATA_TOPIC_ID, error_name
 from real_side.node import CLUSTER_ID, FORMAT, format_storage, free_ports, java, write_properties
 from real_side.processes import Processes
@@ -25,7 +26,7 @@ _UNKNOWN_DIRECTORY = uuid.UUID(int=77)
 
 
 class RealVoters:
-    """Starts both controllers. They end with `processes`."""
+    """Starts the controllers. They end with `processes`."""
 
     def __init__(self, version: str, processes: Processes) -> None:
         self._processes = processes
@@ -34,6 +35,7 @@ class RealVoters:
         self._ports = dict(zip((FIRST, SECOND), free_ports(2), strict=True))
         for node in self._ports:
             self._write_settings(node)
+        (self._folder / "log4j.properties").write_text(LOGGING)
         format_storage(version, SECOND, self._data(SECOND))
         done = subprocess.run(
             java(
@@ -52,7 +54,7 @@ class RealVoters:
         )
         if done.returncode:
             raise RuntimeError(f"the storage cannot be formatted:\n{done.stdout}{done.stderr}")
-        self.start_both()
+        self.start_all()
 
     def now_s(self) -> float:
         return time.monotonic()
@@ -64,13 +66,17 @@ class RealVoters:
         """SIGKILL."""
         self._processes.kill(str(node))
 
-    def start_both(self) -> None:
-        """Start the controllers that do not run, and wait until both listen."""
+    def start(self, node: int) -> None:
+        """Start a controller, and do not wait for it."""
+        options = (f"-Dlog4j.configuration=file:{self._folder / 'log4j.properties'}",)
+        command = java(self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB, options=options)
+        self._processes.start(str(node), command)
+
+    def start_all(self) -> None:
+        """Start the controllers that do not run, and wait until all listen."""
         for node in self._ports:
             if not self._processes.runs(str(node)):
-                self._processes.start(
-                    str(node), java(self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB)
-                )
+                self.start(node)
         for node, port in self._ports.items():
             self._processes.await_listener(str(node), port)
 
@@ -158,6 +164,10 @@ class RealVoters:
             return connection.ask(request)
 
     # --- storage ----------------------------------------------------------------------------------------------------
+
+    def log_folder(self, node: int) -> Path:
+        """Return the folder with a controller's metadata log and its file quorum-state."""
+        return self._data(node) / "__cluster_metadata-0"
 
     def _settings(self, node: int) -> Path:
         return self._folder / f"{node}.properties"

@@ -34,6 +34,19 @@ def second_leader_after_a_forgotten_vote(is_wrong):
     return checked(history.header, history.recorder.events, "raft-elections")
 
 
+@pair(causes.WIPED_DISK, "NoSplitBrain")
+def second_controller_after_a_forgotten_epoch(is_wrong):
+    """Outside: the wiped voter had never been in the later epoch."""
+    history = WrittenHistory()
+    history.state(2, "follower", 4 if is_wrong else 5)
+    history.high_watermark(3, 8, 5, "leader")
+    history.lose_power(2, "quorum-state", wiped=True)
+    history.state(2, "follower", 4)
+    history.append(1, 4, (7, 4, "late"))
+    history.high_watermark(1, 8, 4, "leader")
+    return checked(history.header, history.recorder.events, "split-brain")
+
+
 # --- ACLs -------------------------------------------------------------------------------------------------------------
 
 

@@ -80,7 +80,7 @@ log4j.logger.kafka.log.UnifiedLog=INFO
 """
 _WARM_UP_S = 20
 #: Any 16 bytes, in Kafka's base64.
-_CLUSTER_ID = "ZmVuY2Vwb3N0LXJlYWwtIQ"
+CLUSTER_ID = "ZmVuY2Vwb3N0LXJlYWwtIQ"
 
 
 def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
@@ -223,7 +223,7 @@ class KafkaCluster(ObservedCluster):
 
     def metadata_log(self, kinds: RecordKinds) -> MetadataLog:
         """Return a new reader of these records of the quorum."""
-        return MetadataLog(jar_of(self._class_path, "kafka-metadata"), _CLUSTER_ID, CONTROLLER_PORT, kinds)
+        return MetadataLog(jar_of(self._class_path, "kafka-metadata"), CLUSTER_ID, CONTROLLER_PORT, kinds)
 
     # --- a node's files -----------------------------------------------------------------------------------------------
 
@@ -232,8 +232,7 @@ class KafkaCluster(ObservedCluster):
         shutil.copytree(storage, folder / "data")
         meta = folder / "data" / "meta.properties"
         known = dict(line.split("=", 1) for line in meta.read_text(encoding="utf-8").splitlines() if "=" in line)
-        directory = urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
-        write_properties(meta, {**known, "node.id": str(node), "directory.id": directory})
+        write_properties(meta, {**known, "node.id": str(node), "directory.id": in_base64(directory_id(node))})
         self.configure(node)
 
     def configure(self, node: int) -> None:
@@ -261,23 +260,24 @@ class KafkaCluster(ObservedCluster):
             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
         }
 
+    def formatting(self) -> tuple[dict[str, str], list[str]]:
+        """Return the identity of the node whose storage is formatted, and further options of `kafka-storage format`."""
+        identity = {
+            "process.roles": "controller",
+            "node.id": "1",
+            "controller.quorum.voters": "1@127.0.0.1:1",
+            "listeners": "CONTROLLER://127.0.0.1:1",
+            "controller.listener.names": "CONTROLLER",
+        }
+        return identity, []
+
     def _formatted(self) -> Path:
         """Format one log directory and return it. All nodes get a copy, because starting Java for each is slow."""
         folder, settings = self.sandbox.work / "storage", self.sandbox.work / "format.properties"
-        write_properties(
-            settings,
-            {
-                **self.settings,
-                "process.roles": "controller",
-                "node.id": "1",
-                "controller.quorum.voters": "1@127.0.0.1:1",
-                "listeners": "CONTROLLER://127.0.0.1:1",
-                "controller.listener.names": "CONTROLLER",
-                "log.dirs": str(folder),
-            },
-        )
+        identity, options = self.formatting()
+        write_properties(settings, {**self.settings, **identity, "log.dirs": str(folder)})
         features = [f"--feature={name}={level}" for name, level in self._features.items()]
-        arguments = ["format", "-t", _CLUSTER_ID, "-c", str(settings), *features]
+        arguments = ["format", "-t", CLUSTER_ID, "-c", str(settings), *features, *options]
         command = java_command(self._class_path, "kafka.tools.StorageTool", *arguments)
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
@@ -287,6 +287,16 @@ class KafkaCluster(ObservedCluster):
             output = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
             raise InputError(f"Kafka refuses these settings: {output[-1] if output else 'it does not say why'}")
         return folder
+
+
+def directory_id(node: int) -> uuid.UUID:
+    """Return the id of a node's log directory. Kafka reserves the lowest ids."""
+    return uuid.UUID(int=(1 << 120) + node)
+
+
+def in_base64(identifier: uuid.UUID) -> str:
+    """Return an id as Kafka's files and tools write it."""
+    return urlsafe_b64encode(identifier.bytes).decode().rstrip("=")
 
 
 def write_properties(file: Path, properties: Mapping[str, str]) -> None:

@@ -61,6 +61,7 @@ class KafkaTarget:
     name = "kafka"
     place = "on this machine"
     sandbox = Sandbox
+    kraft_cluster = KafkaCluster
     #: Long enough for a busy machine.
     recovery_us = 120_000_000
 
@@ -117,7 +118,7 @@ class KafkaTarget:
         )
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
-        make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
+        make = KafkaOnZooKeeper if self.mode == "zk" else self.kraft_cluster
         store = store_settings(sandbox.work / "remote") if self._choice.is_tiered else {}
         return make(
             sandbox=sandbox,

@@ -5,15 +5,18 @@ faults step by step. The control is the same script without the decisive step, a
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from fencepost.harness.java.class_paths import is_before, release_of
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
+from fencepost.harness.real.kafka.managed.dynamic_quorum import DynamicQuorumCluster
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real.kafka.reproductions.counted_twice import counted_twice
 from fencepost.harness.real.kafka.reproductions.late_end_txn import late_end_txn
 from fencepost.harness.real.kafka.reproductions.late_join import late_join
+from fencepost.harness.real.kafka.reproductions.missed_voters import IDLE_QUORUM, missed_voters
 from fencepost.harness.real.kafka.reproductions.stage import Stage
 from fencepost.harness.real.kafka.reproductions.unreplicated_decision import unreplicated_decision
 from fencepost.harness.real.kafka.reproductions.unstored_start import LOCK_MS, unstored_start
@@ -48,6 +51,8 @@ class Reproduction(NamedTuple):
     script: Callable[[Stage], None]
     shape: Shape
     choice: ClientChoice
+    cluster: type[KafkaCluster] = KafkaCluster
+    settings: Mapping[str, str] = MappingProxyType({})
 
 
 REPRODUCTIONS: Mapping[str, Reproduction] = {
@@ -63,10 +68,16 @@ REPRODUCTIONS: Mapping[str, Reproduction] = {
         ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
     ),
     "unstored-start": Reproduction(
-        unstored_start, Shape(controllers=1, brokers=1, clients=3, combined=True), ClientChoice(has_share_groups=True)
+        unstored_start,
+        Shape(controllers=1, brokers=1, clients=3, combined=True),
+        ClientChoice(has_share_groups=True),
+        settings={SHARE_LOCK: str(LOCK_MS)},
     ),
     "counted-twice": Reproduction(
         counted_twice, Shape(controllers=1, brokers=1, clients=1, combined=True), ClientChoice(is_tiered=True)
+    ),
+    "missed-voters": Reproduction(
+        missed_voters, Shape(controllers=4, brokers=1, clients=2), ClientChoice(), DynamicQuorumCluster, IDLE_QUORUM
     ),
 }
 
@@ -83,7 +94,9 @@ class ReproductionTarget(KafkaTarget):
         shape, choice = self._reproduction.shape, self._reproduction.choice
         if choice.consumer and is_before(release_of(class_path), "4"):  # those settings choose KIP-848
             raise InputError(f"--flaw {name}: needs Kafka 4.0 or later")
-        if choice.is_tiered and is_before(release_of(class_path), "3.9"):
+        self.kraft_cluster = self._reproduction.cluster
+        is_dynamic = self.kraft_cluster is DynamicQuorumCluster
+        if (choice.is_tiered or is_dynamic) and is_before(release_of(class_path), "3.9"):
             raise InputError(f"--flaw {name}: needs Kafka 3.9 or later")
         if choice.has_share_groups:
             require_share_consumer()
@@ -93,7 +106,7 @@ class ReproductionTarget(KafkaTarget):
             mode="kraft",
             shape=shape,
             class_path=class_path,
-            own=_SETTINGS | ({SHARE_LOCK: str(LOCK_MS)} if choice.has_share_groups else {}),
+            own={**_SETTINGS, **self._reproduction.settings},
             topic_config={},
             producer=_PRODUCER,
             per_second=0,

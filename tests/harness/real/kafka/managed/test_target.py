@@ -208,6 +208,7 @@ _FLAWS = {
     "late-end-txn": "TxnAtomicity",
     "unreplicated-decision": "TxnAtomicity",
     "unstored-start": "ShareRecordDelivered",
+    "missed-voters": "MetadataWritesLinearizable",
 }
 
 
@@ -243,7 +244,10 @@ def test_an_example_loses_nothing_if_the_minimum_was_changed_first(tmp_path: Pat
 @pytest.mark.parametrize("flaw", first_or_all(_FLAWS))
 def test_a_reproduction_shows_its_flaw_and_its_control_does_not(tmp_path: Path, flaw: str, is_control: bool) -> None:
     report = _run(tmp_path, "--flaw", flaw, *["--control"] * is_control)
-    assert {violation["rule"] for violation in report["violations"]} == (set() if is_control else {_FLAWS[flaw]})
+    rules = {violation["rule"] for violation in report["violations"]}
+    if flaw == "missed-voters" and not is_control:
+        rules.discard("NoUnexplainedExit")  # The losing side exits when it is to truncate committed records.
+    assert rules == (set() if is_control else {_FLAWS[flaw]})
 
 
 @pytest.mark.conformance

@@ -1,0 +1,117 @@
+"""Flaws that the Raft client of current Kafka releases has, and the repaired model does not."""
+
+from fencepost.model.bugs.affected import Affected, Condition
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.raft.replica import RaftReplica
+
+ONLY_VOTER_UNSYNCED = "ONLY-VOTER-UNSYNCED"
+
+
+class KeepsItsReadPosition(RaftReplica):
+    """After a truncation, the search for voter sets continues at the former end of the log."""
+
+    def must_reread_voters(self) -> bool:
+        return False
+
+
+class CommitsAloneBeforeSync(RaftReplica):
+    """A leader counts its own log before the fsync. Without other voters, that commits it."""
+
+    def must_sync_as_only_voter(self) -> bool:
+        return False
+
+
+class ResumesLostElection(RaftReplica):
+    """A replica that has voted for itself starts as a candidate, which only a voter can be."""
+
+    def remembers_lost_election(self) -> bool:
+        return False
+
+    def may_start_as_candidate(self) -> bool:
+        return self.is_voter
+
+
+class StaysUnattachedToItsLeader(RaftReplica):
+    """An unattached replica that knows its leader's id takes that leader's response as a follower would."""
+
+    def follows_stored_leader(self) -> bool:
+        return False
+
+
+_DYNAMIC = (("fencepost.quorum.dynamic", "true"),)
+_VOTER_CHANGES = ("add-controller", "remove-controller")
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "MISSED-VOTERS",
+        "kraft",
+        "After a truncation, a controller skips the voter changes below its former log end. If it misses two, its "
+        "majority need not overlap that of the real voters, and two leaders commit. Finding this needs the faults "
+        "add-controller and remove-controller.",
+        "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0; no JIRA found",
+        ("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
+        (KeepsItsReadPosition,),
+        kafka_config=_DYNAMIC,
+        faults=_VOTER_CHANGES,
+        releases=Affected(first="3.9", seen=("4.3.0", "4.4.0"), read=("3.9.1", "4.0.0", "4.1.1", "4.2.0")),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="two controllers commit, and acknowledged metadata is lost",
+        workaround="before the next voter change, restart each controller that has not logged the last one",
+    ),
+    KnownBug(
+        ONLY_VOTER_UNSYNCED,
+        "kraft",
+        "The only voter of a quorum acknowledges metadata before its fsync. A power loss destroys that metadata, and a "
+        "broker that has applied it exits. Finding this needs --controllers 1.",
+        "KafkaRaftClient.flushLeaderLog in 4.3.0; no JIRA found",
+        ("MajorityReachedHighWatermark",),
+        (CommitsAloneBeforeSync,),
+        releases=Affected(
+            first="2.8",
+            seen=("4.4.0",),
+            read=("2.8.0", "3.9.1", "4.3.0"),
+            note="Real servers showed the early acknowledgement; the power loss was only simulated.",
+        ),
+        condition=Condition.ONE_CONTROLLER,
+        harm="a power loss of the only controller can lose acknowledged metadata",
+        workaround="run three controllers",
+    ),
+    KnownBug(
+        "REMOVED-CANDIDATE",
+        "kraft",
+        "A removed controller cannot start if it has lost the latest election. It prefers its own vote to the stored "
+        "leader, and a candidate must be a voter. Finding this needs the faults add-controller and remove-controller.",
+        "QuorumState.initialize and the constructor of CandidateState in 4.3.0; no JIRA found",
+        ("NoIllegalState",),
+        (ResumesLostElection,),
+        kafka_config=_DYNAMIC,
+        faults=_VOTER_CHANGES,
+        releases=Affected(
+            first="4.0",
+            read=("4.0.0", "4.1.1", "4.2.0", "4.3.0", "4.4.0"),
+            note="A follower of 3.9 does not store its vote. Real 4.4.0 exits so if the vote is written by hand.",
+        ),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="a removed controller, and the broker of a combined node, exits at each start",
+        workaround="delete the file quorum-state of the removed node, and of no voter",
+    ),
+    KnownBug(
+        "STORED-LEADER-UNKNOWN",
+        "kraft",
+        "A restarted node exits at its first fetch if its voter set lacks the stored leader. It starts unattached, and "
+        "throws if the bootstrap server that it asks is that leader.",
+        "KafkaRaftClient.handleFetchResponse in 4.3.0; no JIRA found",
+        ("NoIllegalState",),
+        (StaysUnattachedToItsLeader,),
+        kafka_config=_DYNAMIC,
+        releases=Affected(
+            first="3.9",
+            seen=("4.4.0",),
+            read=("3.9.1", "4.0.0", "4.1.1", "4.2.0", "4.3.0"),
+            note="On real servers, the log was emptied by hand in place of a power loss.",
+        ),
+        condition=Condition.ANY_DYNAMIC_QUORUM,
+        harm="a new node that has lost power exits when it starts again",
+        workaround="start it again; if it keeps exiting, restart the active controller first",
+    ),
+)
