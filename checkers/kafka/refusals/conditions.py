@@ -10,6 +10,8 @@ from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.histories import vocabulary as ev
 
 _State = TypeVar("_State", ev.ShareGroupChanged, ev.ConsumerGroupChanged)
+#: Kafka's defaults. A classic group has no limit in the model.
+_MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1}
 
 
 def has_stale_member(request: FailedRequest) -> bool:
@@ -37,7 +39,7 @@ def may_be_full(request: FailedRequest) -> bool:
         name, sizes = "group.share.max.size", [len(one.topics) for one in _states(request, ev.ShareGroupChanged)]
     else:
         name, sizes = "group.consumer.max.size", [len(one.members) for one in _states(request, ev.ConsumerGroupChanged)]
-    return max(sizes, default=0) >= int(request.header.properties.get(name, 0))
+    return max(sizes, default=0) >= int(request.header.properties.get(name, _MAX_SIZES[name]))
 
 
 def _states(request: FailedRequest, kind: type[_State]) -> list[_State]:

@@ -100,7 +100,7 @@ class LastingFailures:
         load = timeline.last(now, ev.CoordinatorLoaded, key=metadata.home(OFFSETS_TOPIC, group))
         held = self._state.exchanges.waiting(ev.GroupRequest, load and load.node, group)
         held = [request for request in held if request.api in ("join", "sync")]
-        joining = self._joining(group)
+        joining = self._joining(group, poll.nodes[0])
         may_be_lost = len(joining) > len(held) and any(self._may_be_lost(one, failure) for one in joining)
         if may_be_lost and not self._refuses_joins(group, poll.invocation):
             return True
@@ -113,15 +113,19 @@ class LastingFailures:
         timeouts_us = (one.rebalance_timeout_us or 0 for one in timeline.all(ev.GroupRequest, key=group))
         return bool(absent) and failure.time_us - held[0].time_us <= max(timeouts_us) + self._deadlines.reaction_us
 
-    def _joining(self, group: str) -> list[ev.Observation]:
-        """Return the event with which each classic member has begun to join. Some only record that heartbeats cease."""
+    def _joining(self, group: str, client: int) -> list[ev.Observation]:
+        """Return the event with which each classic member has begun to join.
+
+        Some members only record that their heartbeats cease, which they also do when they leave. So of those, only
+        that of the waiting client counts.
+        """
         timeline = self._state.timeline
         states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
         with_states = {one.node for one in states}
         heartbeats = {one.node: one for one in timeline.all(ev.GroupHeartbeats, key=group)}.values()
         return [
             *(one for one in states if one.state == "joining" and one.protocol == "classic"),
-            *(one for one in heartbeats if not one.sending and one.node not in with_states),
+            *(one for one in heartbeats if one.node == client and not one.sending and client not in with_states),
         ]
 
     def _may_be_lost(self, join: ev.Observation, failure: ev.KafkaOperation) -> bool:
