@@ -241,6 +241,8 @@ class Header(_TypedObject):
     release: str = ""
     #: The release to which the run was to upgrade the cluster.
     upgrade_to: str | None = None
+    #: The rules that the simulation of a written workload has broken.
+    simulated_violations: Sequence[str] = ()
     #: `plain`, `transactions`, `share` or `tiered`.
     workload: str | None = None
     consumer_properties: Mapping[str, str] = _NOTHING

@@ -2,12 +2,15 @@
 
 On real servers, the header's `gaps` has a sentence for each problem, and any makes the verdict UNKNOWN: the run was
 interrupted; a client did not stop; the command that kills a broker failed. If `recovery_checked` is false, such a
-problem may be the reason why requests failed, so the recovery rules report no violation.
+problem may be the reason why requests failed, so the recovery rules report no violation. A run that has followed a
+failed simulation is not VALID either, because most rules need more than real servers show.
 
 After a catastrophic fault, the rules that assume what it destroyed are not checked until all servers have recovered.
 Example: two of three controllers restart with empty disks and elect one of themselves. The third exits, because the
 leader's log lacks metadata that it knows to be committed. The topics that are gone are a loss by design.
 """
+
+from collections.abc import Sequence
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
@@ -29,7 +32,14 @@ class RunGaps(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        return bool(header.gaps)
+        return bool(header.gaps or header.simulated_violations)
+
+    def review(self, earlier: Sequence[Result]) -> None:
+        shown = {str(violation.rule) for result in earlier for violation in result.violations}
+        if hidden := [rule for rule in self.header.simulated_violations if rule not in shown]:
+            self.gap(
+                f"the simulation of this release breaks {', '.join(hidden)}, which real servers do not show in this run"
+            )
 
     def finish(self) -> Result:
         for reason in self.header.gaps:

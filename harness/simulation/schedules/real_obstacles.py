@@ -13,6 +13,7 @@ from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.transaction_steps import LoseGroup, Send, SendOffset, step_to_data
 from fencepost.histories.workload import Op
+from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.configuration.known import (
     KAFKA_VERSION,
     RELEASES,
@@ -89,6 +90,9 @@ _OF_CLIENTS = (
 )
 #: The model's own names for the release and for feature levels, and a switch that changes only its speed.
 _TRANSLATED = (KAFKA_VERSION, TRANSACTION_VERSION, ELIGIBLE_LEADERS, SHORTCUTS)
+_STRETCH = 4
+#: The shortest transaction.timeout.ms of librdkafka.
+_LEAST_TIMEOUT_US = 1_000_000
 _STOPS_CLIENTS = ("process", "clock", "disk")
 
 
@@ -98,6 +102,11 @@ def real_obstacles(spec: RunSpec) -> list[str]:
         return [f"the mode {spec.mode}"]
     found = [*_of_cluster(spec), *_of_faults(spec), *_of_operations(spec), *_of_clients(spec), *_of_settings(spec)]
     return list(dict.fromkeys(found))
+
+
+def stretch_factor(spec: RunSpec) -> int:
+    """Return how many times longer the spec's times are on real brokers. Kafka's own timeouts need no stretching."""
+    return _STRETCH if spec.profile in ("campaign", SHORTENED) else 1
 
 
 def for_real_brokers(spec: RunSpec, release: str) -> RunSpec:
@@ -147,6 +156,8 @@ def _of_operations(spec: RunSpec) -> Iterator[str]:
         for name, value in vars(operation.without(*_TIMING, *_FIELDS[operation.f])).items():
             if value != getattr(Op, name):
                 yield f"the field {name} of {operation.f}"
+        if 0 < operation.timeout_us * stretch_factor(spec) < _LEAST_TIMEOUT_US:
+            yield f"a transaction timeout below {_LEAST_TIMEOUT_US // stretch_factor(spec) // 1_000} ms"
         for step in operation.steps:
             if isinstance(step, SendOffset):
                 yield "the step offsets with an offset"

@@ -66,6 +66,7 @@ _MANAGED = (
         "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
     ),
 )
+_SCHEDULE = shared.SCHEDULE.here("Also the id of a known bug. A workload is simulated first, and then followed.")
 #: The default fault period of an upgrade is this long for each restart, and twice more.
 _UPGRADE_STEP_US = 30_000_000
 
@@ -119,7 +120,7 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
 @Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
 @Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
 @Option("--unpause", Text("COMMAND"), "Your command that resumes a paused broker.")
-@declared(*REAL_RUN, *REAL_CAMPAIGN)
+@declared(*(_SCHEDULE if option is shared.SCHEDULE else option for option in REAL_RUN), *REAL_CAMPAIGN)
 @reads(RealKafkaOptions)
 def kafka(options: RealKafkaOptions) -> int:
     """Test a real Kafka cluster under faults.
@@ -162,10 +163,11 @@ def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
     if (schedule := written_schedule(options.schedule)) is not None:
         try:
             return _written(options, schedule)
-        except CannotFollow as refusal:
+        except InputError as refusal:
             if schedule.origin is not Origin.SIMULATED_RUN:
                 raise
-            notes = (f"{schedule.name}: only its faults are used, without its workload and settings: {refusal.why}",)
+            why = refusal.why if isinstance(refusal, CannotFollow) else str(refusal)
+            notes = (f"{schedule.name}: only its faults are used, without its workload and settings: {why}",)
     if options.bootstrap_server is None:
         make_target, duration_us = _managed(options)
         options = replace(options, duration=duration_us)

@@ -28,7 +28,7 @@ from fencepost.model.configuration.releases import listed_release
 #: The options that only a generated workload has a use for.
 _OF_GENERATED = ("workload_kind", "rate", "upgrade_to", "topic_config", "bootstrap_server")
 #: A stored run and a bug's scenario fix these too.
-_OF_FILES = ("duration", "clients")
+_OF_FILES = ("duration", "clients", "zookeepers")
 _MOST_NAMED = 4
 
 

@@ -7,16 +7,15 @@ settings.
 
 from dataclasses import replace
 
-from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES
+from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES, stretch_factor
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.workload import Op
-from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
+from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import TRANSACTION_VERSION, client_fields, definitions
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.nemesis.core.faults import Fault
 
-_FACTOR = 4
 _TIME_UNITS = (".ms", ".seconds", ".minutes", ".hours")
 #: Many settings are Java's `int`. A time near that limit stands for "never".
 _LONGEST = 2**31 - 1
@@ -24,13 +23,13 @@ _FAULT_TIMES = ("delay_us", "latency_us", "period_us", "offset_us")
 
 
 class Pace:
-    """The times and settings of one spec on real servers. A spec with Kafka's own timeouts keeps its times."""
+    """The times and settings of one spec on real servers."""
 
     def __init__(self, spec: RunSpec) -> None:
         assert spec.release is not None
         self._release = spec.release
         self._config = config_of(spec)
-        self.factor = _FACTOR if spec.profile in ("campaign", SHORTENED) else 1
+        self.factor = stretch_factor(spec)
 
     def setting(self, name: str, text: str) -> str:
         """Return the value of a setting, which is stretched if it is a time."""

@@ -13,10 +13,9 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, is_read_committed, polls_of
-from fencepost.checkers.core.verdict import INVALID, VALID
+from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.checked_run.run import SpecRun
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, MetadataFacts, State
-from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
@@ -159,10 +158,14 @@ class Finish(Step):
 
 
 class Rehearsal(NamedTuple):
-    """The steps of a simulation, and the reasons why no real run along them can be VALID."""
+    """The steps of a simulation, and the reasons why no real run along them can be VALID.
+
+    broken_rules: those that the simulation has broken. `objections` has all other reasons.
+    """
 
     steps: list[Step]
     objections: list[str]
+    broken_rules: Sequence[str] = ()
 
 
 def rehearse(spec: RunSpec) -> Rehearsal:
@@ -171,16 +174,12 @@ def rehearse(spec: RunSpec) -> Rehearsal:
     path = _Path(run.execution)
     run.execution.recorder.subscribe(path.take)
     result = run.result()
-    return Rehearsal(path.finish(), [*_objections(result), *path.objections])
-
-
-def _objections(result: RunResult) -> list[str]:
-    if result.verdict == INVALID:
-        rules = ", ".join(dict.fromkeys(str(one.rule) for checked in result.results for one in checked.violations))
-        return [f"the simulation of this release breaks {rules}, which real servers do not show in this run"]
-    if result.verdict == VALID:
-        return []
-    return [f"the simulation of this release is UNKNOWN: {'; '.join(gap.message for gap in result.gaps[:3])}"]
+    broken = dict.fromkeys(str(violation.rule) for checked in result.results for violation in checked.violations)
+    objections = path.objections
+    if result.verdict != VALID and not broken:
+        why = "; ".join(gap.message for gap in result.gaps[:3])
+        objections = [f"the simulation of this release is UNKNOWN: {why}", *objections]
+    return Rehearsal(path.finish(), objections, list(broken))
 
 
 class _Path:

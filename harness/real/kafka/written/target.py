@@ -89,6 +89,7 @@ class WrittenTarget(KafkaTarget):
         self.recovery_us += after_heal_us * self._pace.factor + _HELD_IN_RECOVERY_US
         self._conductor = Conductor(cluster, spec, rehearsal, self._pace)
         self._steps = len(rehearsal.steps)
+        self._load = self._load.updated(Header(simulated_violations=list(rehearsal.broken_rules)))
         return self._conductor
 
     def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from real_history import ClientHistory
 
 from fencepost.harness.cli.commands.real.written import written_schedule
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, MetadataFacts, is_in_vain
@@ -44,7 +45,7 @@ def marker() -> Rehearsal:
 
 
 def test_the_steps_are_what_the_simulation_has_done(marker: Rehearsal) -> None:
-    assert marker.objections == []
+    assert (marker.objections, marker.broken_rules) == ([], [])
     assert [str(step) for step in marker.steps if not isinstance(step, ElectPreferred)] == [
         "the create-topic of client 0",
         "the create-topic of client 0",
@@ -74,10 +75,19 @@ def test_a_step_has_the_placement_and_the_state_of_the_simulation(marker: Rehear
 
 def test_a_bug_is_switched_off_unless_the_release_has_it() -> None:
     fixed = spec_of(Path("KAFKA-6119"), "4.4.0")
-    assert (fixed.bugs, rehearse(fixed).objections) == ((), [])
-    (objection,) = rehearse(spec_of(Path("ELR-CLEARED"), "4.4.0")).objections
-    assert "breaks Isr" in objection or "breaks Leader" in objection
-    assert objection.endswith("which real servers do not show in this run")
+    assert (fixed.bugs, rehearse(fixed).broken_rules) == ((), [])
+    assert "TxnAtomicity" in rehearse(spec_of(MARKER, "4.4.0")).broken_rules
+
+
+@pytest.mark.parametrize(("kept", "is_gap"), [("ab", True), ("b", False)])
+def test_a_rule_that_only_the_simulation_breaks_is_a_gap(kept: str, is_gap: bool) -> None:
+    history = ClientHistory(simulated_violations=["NoAckedRecordLost"])
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.final(*kept)
+    result = history.results()["run"]
+    assert (result.verdict == "unknown") == is_gap
+    assert any("which real servers do not show" in str(note) for note in result.notes) == is_gap
 
 
 def test_a_simulation_without_a_verdict_is_an_objection(tmp_path: Path) -> None:

@@ -69,6 +69,7 @@ def file_with(folder: Path, *operations: dict[str, Any], **fields: Any) -> Path:
         ([WRITE | {"batches": 2}], {}, "the field batches of produce"),
         ([{"at": "2s", "client": 0, "f": "list-groups"}], {}, "the operation list-groups"),
         ([TXN | {"steps": [["send-too-large", "t", 0]]}], {}, "the step send-too-large"),
+        ([TXN | {"timeout_us": 249_000}], {}, "a transaction timeout below 250 ms"),
         ([TXN, TXN | {"key": "b"}], {}, "several transactional ids in client 0"),
         ([], {"faults": ["power-loss broker 1 at 1s for 1s"]}, "the fault power-loss"),
         ([], {"faults": ["pause client 0 at 1s for 1s"]}, "the fault pause of a client"),
