@@ -127,8 +127,14 @@ class Header(_TypedObject):
     #: How many decisions they made, and in how many a patch differed from its baseline. None without a patch.
     kafka_decisions: int = 0
     different_decisions: int | None = None
-    #: Whether each server class that the patch changes has run, apart from the excluded ones.
+    #: Whether each changed line of the patch has run, apart from the excluded ones and those that only log or throw.
+    #: None in an extra run, and in earlier releases.
+    changed_lines: Mapping[str, bool] | None = None
+    #: For each class with changed code outside the exclusions, whether any of that has run. Without `changed_lines`,
+    #: whether it was initialised.
     changed_classes: Mapping[str, bool] = _NOTHING
+    #: With --kafka-coverage, JaCoCo's probes by class.
+    kafka_probes: Mapping[str, str] = _NOTHING
     #: The first different decision, the exceptions, and the rules that the patch broke and fixed.
     kafka_findings: Mapping[str, Any] | None = None
     #: The rules that the run breaks only with a flaw that no real server has shown, as an extra run has found.

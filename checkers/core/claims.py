@@ -45,8 +45,11 @@ class ClaimKind(StrEnum):
     INPUT = "input"
     #: A plugin's change has made a difference, or a plugin's fault was injected.
     CHANGE = "change"
-    #: A patch of Kafka's code has decided differently or, with a subject, this changed class has run.
+    #: Counts the decisions in which a patch of Kafka's code differed. A run without `CHANGED_CODE` needs one, and with
+    #: a subject it needs that class to have run.
     PATCH = "patch"
+    #: A patch has changed code or, with a subject, this changed line has run.
+    CHANGED_CODE = "changed-code"
     PLUGIN_FAULT = "plugin-fault"
     FAULT = "fault"
     COMPLETE_RUN = "complete-run"
@@ -59,6 +62,7 @@ class ClaimKind(StrEnum):
             ClaimKind.INPUT,
             ClaimKind.CHANGE,
             ClaimKind.PATCH,
+            ClaimKind.CHANGED_CODE,
             ClaimKind.PLUGIN_FAULT,
             ClaimKind.FAULT,
             ClaimKind.COMPLETE_RUN,

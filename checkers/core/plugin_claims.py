@@ -3,11 +3,12 @@
 A rare decision is reached in few runs. So a run of a series waives these claims, and the series as a whole must settle
 them. A change has a claim for each of its methods, which counts the answers that differed from Kafka's. If no answer
 did but the history does, it has one more claim, under its own name. It was tested if one of its claims has held.
-A patch of Kafka's code has one claim for its decisions, and one for each class that it changes.
+A patch of Kafka's code has a claim that it changes any code, and one for each changed line. A run that was stored
+without those keeps the conditions of its time: a different decision, and each changed class initialised.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count, checks_by_rule
 from fencepost.checkers.core.conclusion import NOT_INJECTED
@@ -18,7 +19,14 @@ from fencepost.histories.text.plurals import count
 
 _NOT_CALLED, _NO_DIFFERENCE = "not-called", "no-difference"
 PATCH_WORDS = "the patch"
-_NAMED_CLASSES = 8
+#: Between the name of a changed line and the number of a further branch or lambda in it.
+PART = " part "
+_OF_PATCH = (ClaimKind.PATCH, ClaimKind.CHANGED_CODE)
+_MOST_NAMED = 12
+NO_CHANGED_CODE = Gap(
+    GapKind.NOT_CHECKED,
+    "the patch has no changed code outside --exclude-class, so nothing was tested; check that it was built",
+)
 #: The reason under which the policy tolerates a finding of a waived rule.
 WAIVED = "waived-by-plugin"
 
@@ -57,35 +65,49 @@ def _patch_claims(header: Header) -> list[Claim]:
     if header.different_decisions is None:
         return []
     calls = Counter({Count.CALLS: header.kafka_decisions})
-    classes = [Claim(ClaimKind.PATCH, name, confirmed=int(has_run)) for name, has_run in header.changed_classes.items()]
-    return [Claim(ClaimKind.PATCH, confirmed=header.different_decisions, counts=calls), *classes]
+    decisions = Claim(ClaimKind.PATCH, confirmed=header.different_decisions, counts=calls)
+    if header.changed_lines is None:
+        return [decisions, *_claims_to_have_run(ClaimKind.PATCH, header.changed_classes)]
+    has_changes = Claim(ClaimKind.CHANGED_CODE, confirmed=int(bool(header.changed_classes)))
+    return [decisions, has_changes, *_claims_to_have_run(ClaimKind.CHANGED_CODE, header.changed_lines)]
 
 
-def _idle_classes(claims: Collection[Claim]) -> Gap:
-    names = [
-        claim.subject for claim in claims if claim.kind == ClaimKind.PATCH and claim.subject and not claim.confirmed
-    ]
-    more = f" and {len(names) - _NAMED_CLASSES:,} more (see --json)" if len(names) > _NAMED_CLASSES else ""
-    return Gap(
+def _claims_to_have_run(kind: ClaimKind, code: Mapping[str, bool]) -> list[Claim]:
+    return [Claim(kind, name, confirmed=int(has_run)) for name, has_run in code.items()]
+
+
+def _idle_code(claims: Collection[Claim], kind: ClaimKind) -> str:
+    names = [claim.subject for claim in claims if claim.kind == kind and claim.subject and not claim.confirmed]
+    more = f" and {len(names) - _MOST_NAMED:,} more (see --json)" if len(names) > _MOST_NAMED else ""
+    return ", ".join(names[:_MOST_NAMED]) + more
+
+
+def _patch_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
+    has_lines = any(claim.kind == ClaimKind.CHANGED_CODE for claim in claims)
+    kind = ClaimKind.CHANGED_CODE if has_lines else ClaimKind.PATCH
+    idle = Gap(
         GapKind.NOT_CHECKED,
-        f"the patch changes {', '.join(names[:_NAMED_CLASSES])}{more}, which never ran; "
-        "test that code in another way, and name it in --exclude-class",
+        f"the patch changes {_idle_code(claims, kind)}, which never ran; use more runs or faults that reach that "
+        "code, or test it in another way and name its class or method in --exclude-class",
     )
+    same = "the patch never decided differently from its baseline; use more runs, or faults that reach it"
+    of_whole = NO_CHANGED_CODE if has_lines else Gap(GapKind.NOT_CHECKED, same)
+    return {
+        claim.subject or PATCH_WORDS: None if claim.confirmed else idle if claim.subject else of_whole
+        for claim in claims
+        if claim.kind == kind
+    }
 
 
 def plugin_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
-    """Return for each change and each fault of a plugin why it was not tested, or None if it was."""
-    gaps: dict[str, Gap | None] = {}
-    idle_classes = _idle_classes(claims)
+    """Return for each change, each fault of a plugin and each part of a patch why it was not tested, or None."""
+    gaps = _patch_gaps(claims)
     have_run = {_tested_by(claim) for claim in claims if claim.counts[Count.CALLS]}
     for claim in claims:
-        if (name := _tested_by(claim)) is None:
+        if claim.kind in _OF_PATCH or (name := _tested_by(claim)) is None:
             continue
         if claim.confirmed:
             gaps[name] = None
-        elif claim.kind == ClaimKind.PATCH:
-            same = "the patch never decided differently from its baseline; use more runs, or faults that reach it"
-            gaps[name] = idle_classes if claim.subject else Gap(GapKind.NOT_CHECKED, same)
         elif claim.kind == ClaimKind.CHANGE:
             advice = "use a mode, faults and a workload that reach it"
             idle = "never decided differently from Kafka" if name in have_run else "never ran"
@@ -102,7 +124,7 @@ def leave_untested_open(claims: Collection[Claim]) -> list[Gap]:
     for claim in claims:
         if gap := gaps.get(_tested_by(claim) or ""):
             claim.leave_open(gap)
-    return list(filter(None, gaps.values()))
+    return list(dict.fromkeys(filter(None, gaps.values())))
 
 
 def plugin_lines(claims: Iterable[Claim]) -> list[str]:
@@ -120,13 +142,18 @@ def plugin_lines(claims: Iterable[Claim]) -> list[str]:
     return lines
 
 
-def patch_lines(claims: Iterable[Claim]) -> list[str]:
-    """Return how often a patch of Kafka's code has decided differently."""
-    return [
+def patch_lines(claims: Collection[Claim]) -> list[str]:
+    """Return how often a patch of Kafka's code has decided differently, and how much of its changed code has run."""
+    lines = [
         f"differed from its baseline in {claim.confirmed:,} of {count(claim.counts[Count.CALLS], 'decision')}"
         for claim in claims
         if claim.kind == ClaimKind.PATCH and not claim.subject
     ]
+    parts = [claim for claim in claims if claim.kind == ClaimKind.CHANGED_CODE and claim.subject]
+    changed = {claim.subject.partition(PART)[0] for claim in parts}
+    idle = {claim.subject.partition(PART)[0] for claim in parts if not claim.confirmed}
+    have_run = f"{len(changed - idle):,} of {count(len(changed), 'new or removed line')} ran"
+    return [*lines, have_run] if changed else lines
 
 
 def can_be_waived(rule: Rule, claim: ClaimKind) -> bool:
@@ -146,7 +173,7 @@ def change_words(name: str) -> str:
 
 
 def _tested_by(claim: Claim) -> str | None:
-    if claim.kind == ClaimKind.PATCH:
+    if claim.kind in _OF_PATCH:
         return claim.subject or PATCH_WORDS
     if claim.kind == ClaimKind.CHANGE:
         return change_words(claim.subject.partition(".")[0])

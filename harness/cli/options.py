@@ -315,7 +315,8 @@ KAFKA_CODE = (
     Option(
         "--exclude-class",
         Text("PATTERN"),
-        "Allow VALID although this changed class never ran, such as QuorumController or 'kafka.*'; repeatable.",
+        "Allow VALID although the changed code of this class or method never ran, such as QuorumController, 'kafka.*' "
+        "or ClusterControlManager.replay; repeatable.",
         multiple=True,
     ),
 )
@@ -462,5 +463,6 @@ SIMULATED_RUN = (
     *SIMULATED_CLUSTER,
     PLUGIN,
     *KAFKA_CODE,
+    Option("--kafka-coverage", PATH, "Write JaCoCo's data and HTML on Kafka's code into this folder.", metavar="DIR"),
     *VERDICT,
 )

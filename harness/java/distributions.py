@@ -1,4 +1,4 @@
-"""Finds Java, and the jars of Kafka and ZooKeeper.
+"""Finds Java, and the jars of Kafka, ZooKeeper and JaCoCo.
 
 Published releases are fetched once, into a cache outside any checkout. Anything missing raises an InputError of one
 line that says what to do.
@@ -17,6 +17,8 @@ from fencepost.histories.errors import InputError
 
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.
 KAFKA_WITH_ZOOKEEPER, ZOOKEEPER = "3.9.1", "3.9.4"
+#: The comparison of two builds uses internal classes of this version.
+_JACOCO = "0.8.14"
 _FETCH_S = 1_800
 #: Options for a quick start and little memory, and no files left in the temporary folder.
 _JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
@@ -89,6 +91,16 @@ def with_local_store(class_path: str) -> str:
     classifier = "test" if is_before(release, "4.4") else "test-fixtures"
     option = f"-Dkafka-store.classifier={classifier}"
     return f"{class_path}:{_artifacts('kafka-store', release, 'because no distribution has that jar', option)}/*"
+
+
+def kafka_sources(version: str) -> Path:
+    """Return the folder with the source jars of the modules that --kafka-code runs. Raises InputError."""
+    return _artifacts("kafka-sources", version, "because no distribution has the source")
+
+
+def jacoco_class_path() -> str:
+    """Return the class path of JaCoCo and ASM, fetching them from Maven Central if necessary. Raises InputError."""
+    return f"{_artifacts('jacoco', _JACOCO, 'because JaCoCo measures which code has run')}/*"
 
 
 # --- ZooKeeper --------------------------------------------------------------------------------------------------------

@@ -18,7 +18,7 @@ import org.apache.kafka.common.metadata.RegisterBrokerRecord;
  * Fencepost's bridge to Kafka's controller classes. It answers each line of JSON with one line, and ends with its input.
  *
  * <p>A line has a controller's number, the commands that it must follow first, a question, and the controllers to drop.
- * Commands and questions are [name, simulated microseconds, arguments]. A line with `classes` asks which of them have run.
+ * Commands and questions are [name, simulated microseconds, arguments]. A line with `collect` asks which code has run.
  */
 public final class Bridge {
     abstract static class UuidAsText {
@@ -63,7 +63,7 @@ public final class Bridge {
             JsonNode input = JSON.readTree(line);
             Object answer;
             try {
-                answer = input.has("classes") ? initialised(input.get("classes")) : serve(controllers, input);
+                answer = input.has("collect") ? collect() : serve(controllers, input);
             } catch (LinkageError e) {
                 answer = Map.of("misfit", e.toString().lines().findFirst().orElseThrow());
             }
@@ -83,20 +83,12 @@ public final class Bridge {
         return controllers.get(number).answer(question.get(0).asText(), question.get(1).asLong(), question.get(2));
     }
 
-    /** A class is initialised just before its first code runs. That it is loaded says less: verification loads classes. */
-    private static Object initialised(JsonNode names) throws Exception {
-        Class<?> type = Class.forName("jdk.internal.misc.Unsafe");
-        Object unsafe = type.getMethod("getUnsafe").invoke(null);
-        Method isUnused = type.getMethod("shouldBeInitialized", Class.class);
-        List<String> used = new ArrayList<>();
-        for (JsonNode name : names) {
-            try {
-                if (!(boolean) isUnused.invoke(unsafe, Class.forName(name.asText(), false, Bridge.class.getClassLoader())))
-                    used.add(name.asText());
-            } catch (LinkageError | ClassNotFoundException e) {
-                // It cannot be loaded, so it has not run.
-            }
+    /** Only a JVM that measures has the agent on its class path. */
+    private static Object collect() throws Exception {
+        try {
+            return Class.forName("fencepost.coverage.Agent").getMethod("collect").invoke(null);
+        } catch (InvocationTargetException e) {
+            throw new LinkageError(e.getCause().getMessage());
         }
-        return Map.of("initialised", used);
     }
 }

@@ -4,6 +4,7 @@ import static org.apache.kafka.controller.Bridge.JSON;
 import static org.apache.kafka.controller.Bridge.call;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.ByteBuffer;
 import java.util.*;
 import java.util.function.Supplier;
 import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
@@ -21,6 +22,7 @@ import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.controller.errors.EventHandlerExceptionInfo;
 import org.apache.kafka.image.*;
 import org.apache.kafka.image.writer.*;
+import org.apache.kafka.metadata.MetadataRecordSerde;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
 import org.apache.kafka.timeline.SnapshotRegistry;
 
@@ -32,6 +34,7 @@ final class BridgedController implements Time, ConfigurationValidator {
         KafkaPrincipal.ANONYMOUS, OptionalLong.empty());
 
     private final SeededPlacer placer = new SeededPlacer();
+    private final BridgedRequests requests = new BridgedRequests();
     private final SnapshotRegistry registry;
     private final FeatureControlManager features;
     private final ClusterControlManager cluster;
@@ -43,6 +46,7 @@ final class BridgedController implements Time, ConfigurationValidator {
     private boolean hasValidValues;
     /** An exception while following the log. It ends a real process; here it is the answer to each later question. */
     private Throwable fatal;
+    private String fatalCommand;
 
     BridgedController(JsonNode config) throws Exception {
         // Its argument, LogContext, has moved to another package in 4.4.
@@ -111,6 +115,7 @@ final class BridgedController implements Time, ConfigurationValidator {
             }
         } catch (RuntimeException | AssertionError | StackOverflowError e) {
             fatal = e;
+            fatalCommand = command;
         }
     }
 
@@ -140,7 +145,20 @@ final class BridgedController implements Time, ConfigurationValidator {
         MetadataImage image = delta.apply(end);
         var snapshot = new RecordListWriter();
         image.write(snapshot, new ImageWriterOptions.Builder(image).build());
-        for (var record : snapshot.records()) replay(record.message(), offset);
+        for (var record : snapshot.records()) replay(asStored(record), offset);
+    }
+
+    /** Returns a record as a node reads it from the log, where it has only the fields of its own version. */
+    private static ApiMessage asStored(ApiMessageAndVersion record) {
+        var serde = MetadataRecordSerde.INSTANCE;
+        try {
+            var cache = new ObjectSerializationCache();
+            var bytes = ByteBuffer.allocate(serde.recordSize(record, cache));
+            serde.write(record, cache, new ByteBufferAccessor(bytes));
+            return serde.read(new ByteBufferAccessor(bytes.flip()), bytes.remaining()).message();
+        } catch (ApiException e) { // It is no refusal of the request.
+            throw new RuntimeException(record.message().getClass().getSimpleName() + " cannot be written: " + e);
+        }
     }
 
     private static ApiMessage read(JsonNode record) throws Exception {
@@ -179,23 +197,26 @@ final class BridgedController implements Time, ConfigurationValidator {
         var frames = Arrays.stream(e.getStackTrace()).takeWhile(frame -> !frame.getClassName().startsWith(Bridge.class.getName()))
             .filter(frame -> frame.getModuleName() == null)
             .map(frame -> Arrays.asList(frame.getFileName(), frame.getMethodName(), frame.getLineNumber())).toList();
-        return Map.of("fault", e.toString(), "frames", frames, "isFatal", e == fatal);
+        return Map.of("fault", e.toString(), "frames", frames, "timeUs", nowUs, "command", e == fatal ? fatalCommand : "");
     }
 
-    private static Map<String, Object> decided(List<ApiMessageAndVersion> records, short errorCode, Object response) {
+    private static Map<String, Object> decided(ControllerResult<?> result, short errorCode, Object response) {
         Map<String, Object> answer = new HashMap<>();
-        answer.put("records", records.stream().map(one -> List.of(one.message().getClass().getSimpleName(), one.message())).toList());
+        answer.put("records", result.records().stream().map(BridgedController::asStored)
+            .map(one -> List.of(one.getClass().getSimpleName(), one)).toList());
+        answer.put("isAtomic", result.isAtomic());
         answer.put("error", errorCode == 0 ? null : Errors.forCode(errorCode).name());
         answer.put("response", response);
         return answer;
     }
 
     private static Map<String, Object> decided(ControllerResult<?> result) {
-        return decided(result.records(), Errors.NONE.code(), result.response());
+        return decided(result, Errors.NONE.code(), result.response());
     }
 
     private Map<String, Object> decide(String question, JsonNode arguments) throws Exception {
         return switch (question) {
+            case "nothing" -> Map.of();
             case "register" -> register(arguments);
             case "heartbeat" -> heartbeat(arguments);
             case "expired-heartbeat" -> expiredHeartbeat(arguments);
@@ -262,23 +283,20 @@ final class BridgedController implements Time, ConfigurationValidator {
     }
 
     private Map<String, Object> alterPartition(JsonNode request) throws Exception {
-        var result = replication.alterPartition(CONTEXT, JSON.treeToValue(request, AlterPartitionRequestData.class));
-        var partition = result.response().topics().get(0).partitions().get(0);
-        return decided(result.records(), partition.errorCode(), partition);
+        var result = replication.alterPartition(CONTEXT, requests.widen(JSON.treeToValue(request, AlterPartitionRequestData.class)));
+        var partition = requests.ownAnswer(result.response());
+        return decided(result, partition.errorCode(), partition);
     }
 
     private Map<String, Object> electLeader(JsonNode arguments) {
         var type = ElectionType.valueOf(arguments.get("election_type").asText().toUpperCase(Locale.ROOT));
-        var request = new ElectLeadersRequestData().setElectionType(type.value);
-        request.topicPartitions().add(new ElectLeadersRequestData.TopicPartitions()
-            .setTopic(arguments.get("topic").asText()).setPartitions(List.of(arguments.get("partition").asInt())));
-        var result = replication.electLeaders(request);
-        return decided(result.records(), result.response().replicaElectionResults().get(0).partitionResult().get(0).errorCode(), null);
+        var result = replication.electLeaders(requests.election(type.value, arguments.get("topic").asText(), arguments.get("partition").asInt()));
+        return decided(result, requests.ownError(result.response()), null);
     }
 
     private Map<String, Object> reassign(JsonNode request) throws Exception {
-        var result = replication.alterPartitionReassignments(JSON.treeToValue(request, AlterPartitionReassignmentsRequestData.class));
-        return decided(result.records(), result.response().responses().get(0).partitions().get(0).errorCode(), null);
+        var result = replication.alterPartitionReassignments(requests.widen(JSON.treeToValue(request, AlterPartitionReassignmentsRequestData.class)));
+        return decided(result, requests.ownError(result.response()), null);
     }
 
     private Map<String, Object> alterConfig(JsonNode arguments) throws Exception {
@@ -288,7 +306,7 @@ final class BridgedController implements Time, ConfigurationValidator {
         var change = new AbstractMap.SimpleEntry<>(value == null ? OpType.DELETE : OpType.SET, value);
         ControllerResult<Map<ConfigResource, ApiError>> result = call(
             configuration, "incrementalAlterConfigs", Map.of(resource, Map.of(arguments.get("key").asText(), change)), false, true);
-        return decided(result.records(), result.response().get(resource).error().code(), null);
+        return decided(result, result.response().get(resource).error().code(), null);
     }
 
     private Map<String, Object> createTopic(JsonNode arguments) throws Exception {
@@ -296,20 +314,20 @@ final class BridgedController implements Time, ConfigurationValidator {
         request.topics().add(JSON.treeToValue(arguments.get("topic"), CreateTopicsRequestData.CreatableTopic.class));
         ControllerResult<CreateTopicsResponseData> result = call(replication, "createTopics", CONTEXT, request, Set.of(), true);
         var topic = result.response().topics().iterator().next();
-        return decided(result.records(), topic.errorCode(), topic.topicId());
+        return decided(result, topic.errorCode(), topic.topicId());
     }
 
     private Map<String, Object> createPartitions(JsonNode arguments) throws Exception {
         var topic = JSON.treeToValue(arguments.get("topic"), CreatePartitionsRequestData.CreatePartitionsTopic.class);
         var result = replication.createPartitions(CONTEXT, List.of(topic));
-        return decided(result.records(), result.response().get(0).errorCode(), null);
+        return decided(result, result.response().get(0).errorCode(), null);
     }
 
     private Map<String, Object> deleteTopic(String name) {
         var found = replication.findTopicIds(Long.MAX_VALUE, List.of(name)).get(name);
-        if (found.isError()) return decided(List.of(), found.error().error().code(), null);
+        if (found.isError()) return decided(ControllerResult.of(List.of(), null), found.error().error().code(), null);
         Uuid id = found.result();
         var result = replication.deleteTopics(CONTEXT, List.of(id));
-        return decided(result.records(), result.response().get(id).error().code(), null);
+        return decided(result, result.response().get(id).error().code(), null);
     }
 }

@@ -68,8 +68,10 @@ class KafkaCode:
     """The classes that make the controller's decisions. With a baseline, they are a patch.
 
     release: the one that the rest of the cluster simulates, and whose known flaws apply.
-    excluded: patterns of the changed classes that need not run.
+    excluded: patterns of the changed classes and methods that need not run.
     debug_port: the JVM of `build` waits there for a debugger.
+    reports_coverage: the header gets JaCoCo's probes, also of unchanged classes.
+    is_extra_run: the run only examines another one, so what it runs does not count.
     """
 
     build: Build
@@ -78,6 +80,8 @@ class KafkaCode:
     excluded: tuple[str, ...] = ()
     debug_port: int | None = None
     experiment: Experiment = field(default_factory=Experiment)
+    reports_coverage: bool = False
+    is_extra_run: bool = False
 
     @property
     def options(self) -> str:
@@ -94,7 +98,7 @@ class KafkaCode:
 
     def in_experiment(self, experiment: Experiment) -> Self:
         """Return the code for an extra run, which stops at no breakpoint."""
-        return replace(self, experiment=experiment, debug_port=None)
+        return replace(self, experiment=experiment, debug_port=None, is_extra_run=True)
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `kafka_code` of a spec, a header and a result."""

@@ -9,6 +9,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from fencepost.harness.kafka_code.coverage.measurement import MeasuredJvm
 from fencepost.harness.kafka_code.decisions import Choices, KafkaDecisions, KafkaFault, kind_of
 from fencepost.harness.kafka_code.jvm import Jvm
 from fencepost.model.configuration.releases import Release
@@ -134,7 +135,7 @@ class ComparedDecisions:
 
     def __init__(self, model: ModelDecisions, comparison: Comparison) -> None:
         self.model, self._comparison = model, comparison
-        self.kafka = KafkaDecisions(model, comparison.jvm, comparison.release)
+        self.kafka = KafkaDecisions(model, MeasuredJvm(comparison.jvm), comparison.release)
         self.last_of_kafka: Decision = Result()
 
     def apply(self, records: tuple[Any, ...], base_offset: int, committed_end: int) -> None:

@@ -6,13 +6,14 @@ this is in the history. So a patch that never decides differently has exactly th
 
 from typing import Any
 
-from fencepost.harness.kafka_code.builds import changed_classes, check_unchanged, is_excluded, jvm_with
 from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.class_files import check_unchanged
 from fencepost.harness.kafka_code.comparison import Decision, attempt, choices_of
-from fencepost.harness.kafka_code.decisions import Choices, KafkaDecisions, KafkaFault, kind_of
+from fencepost.harness.kafka_code.coverage.measurement import Measurement
+from fencepost.harness.kafka_code.decisions import Choices, DivisibleResult, KafkaDecisions, KafkaFault, kind_of
 from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
 from fencepost.harness.kafka_code.flaw_tracing import Act, FlawTracer, controller_flaws, different_objects
-from fencepost.harness.kafka_code.wording import decision_lines, question_words
+from fencepost.harness.kafka_code.wording import COMMAND_WORDS, decision_lines, question_words
 from fencepost.histories.header import Header
 from fencepost.model.configuration.releases import named_release
 from fencepost.model.controller.decisions import Decisions, DecisionSource, ModelDecisions, Question, Task
@@ -29,20 +30,21 @@ class CodeActivity:
 
     differences: the time of each decision in which the patch differed from its baseline, with the affected objects.
     acts: those of known flaws, if the run traces them.
+    missed_stop: the first exception that would have ended a process, and that the history does not show.
     """
 
     def __init__(self) -> None:
         self.decisions = 0
         self.differences: list[tuple[int, set[str]]] = []
         self.acts: list[Act] = []
+        self.missed_stop: JavaException | None = None
+        self._processes: dict[int, CodeDecisions] = {}
         self._first_difference: DifferentDecision | None = None
         self._exceptions: dict[object, JavaException] = {}
 
     def start(self, code: KafkaCode) -> None:
         """Find the JVMs, before any controller starts. Raises InputError."""
-        self.code, self.changed = code, changed_classes(code.build, code.baseline) if code.baseline else {}
-        self.jvm = jvm_with(code.build, code.debug_port)
-        self.baseline_jvm = code.baseline and jvm_with(code.baseline)
+        self.code, self.measurement = code, Measurement(code)
 
     @property
     def findings(self) -> CodeFindings:
@@ -59,29 +61,45 @@ class CodeActivity:
             )
         if isinstance(own, KafkaFault):
             effect = "stopped" if own.is_fatal else "paused a task" if isinstance(question, Task) else "resigned"
-            frames, is_new = list(map(str, own.frames)), not isinstance(usual, KafkaFault)
-            self._exceptions.setdefault(
-                (*frames[:1], is_new),
-                JavaException(node.now_us, node.node_id, question_words(question), own.message, frames, effect, is_new),
-            )
+            self._note_exception(node.node_id, question_words(question), own, usual, effect)
+
+    def note_missed_stop(self, node_id: int, own: KafkaFault, usual: KafkaFault | None) -> None:
+        """Note an exception of queued calls after which the controller was asked nothing."""
+        exception = self._note_exception(node_id, "", own, usual, "would have stopped")
+        self.missed_stop = self.missed_stop or exception
+
+    def _note_exception(
+        self, node_id: int, request: str, own: KafkaFault, usual: Decision | None, effect: str
+    ) -> JavaException:
+        frames, is_new = list(map(str, own.frames)), not isinstance(usual, KafkaFault)
+        request = COMMAND_WORDS.get(own.command, request)
+        exception = JavaException(own.time_us, node_id, request, own.message, frames, effect, is_new)
+        self._exceptions.setdefault((*frames[:1], is_new), exception)
+        return exception
+
+    def begin_process(self, node_id: int, decisions: "CodeDecisions") -> None:
+        """Note a node's new process. Its last one first runs what it had queued. Raises BridgeError."""
+        if node_id in self._processes:
+            self._processes[node_id].catch_up()
+        self._processes[node_id] = decisions
 
     def in_header(self) -> Header:
-        """Return the header fields for the run so far. Raises BridgeError."""
+        """Run each controller's queued calls, and return the header fields for the run so far. Raises BridgeError."""
+        for decisions in self._processes.values():
+            decisions.catch_up()
         for build in filter(None, (self.code.build, self.code.baseline)):
             check_unchanged(build)
-        required = {name: parts for name, parts in self.changed.items() if not is_excluded(name, self.code.excluded)}
-        have_run = self.jvm.initialised([part for parts in required.values() for part in parts])
-        return Header(
+        own = Header(
             kafka_findings=self.findings.to_data(),
             kafka_decisions=self.decisions,
             different_decisions=len(self.differences) if self.code.baseline else None,
-            changed_classes={name: not have_run.isdisjoint(parts) for name, parts in required.items()},
         )
+        return own.updated(self.measurement.in_header())
 
 
 def _compared(decision: Decision) -> object:
     if isinstance(decision, Result):
-        return decision.records, decision.response
+        return decision.records, decision.response, isinstance(decision, DivisibleResult)
     return decision.error if isinstance(decision, ApiError) else None
 
 
@@ -99,12 +117,21 @@ class CodeDecisions:
         self._model, self._activity, self._experiment = model, activity, activity.code.experiment
         self._stream = model.node.simulation.streams(f"choices of Kafka's controller {model.node.node_id}")
         version, experiment = activity.code.release, self._experiment
-        jvms = (None if experiment.baseline_from_us == 0 else activity.jvm, activity.baseline_jvm)
+        jvms = (None if experiment.baseline_from_us == 0 else activity.measurement.own, activity.measurement.baseline)
         self._builds = [KafkaDecisions(model, jvm, named_release(version, "kraft")) for jvm in jvms if jvm]
         groups = [frozenset([flaw]) for flaw in controller_flaws(version)] if experiment.traces else []
         groups = [experiment.repairs] if experiment.repairs else groups
         self._tracer = FlawTracer(model, version, groups) if groups else None
         self._followers: list[Decisions] = [*self._builds, *(self._tracer.models if self._tracer else ())]
+        self._splits = model.node.simulation.streams(f"batches of Kafka's controller {model.node.node_id}")
+        activity.begin_process(model.node.node_id, self)
+
+    def catch_up(self) -> None:
+        """Run the queued calls. They cannot change the history, so an extra run leaves them out. Raises BridgeError."""
+        if not self._activity.code.is_extra_run:
+            faults = [build.catch_up() for build in self._builds]
+            if faults[0] is not None:
+                self._activity.note_missed_stop(self._model.node.node_id, faults[0], faults[-1])
 
     def apply(self, records: tuple[Any, ...], base_offset: int, committed_end: int) -> None:
         for follower in self._followers:
@@ -115,6 +142,7 @@ class CodeDecisions:
             follower.revert(committed_end)
 
     def load(self) -> None:
+        self.catch_up()
         for follower in self._followers:
             follower.load()
 
@@ -134,6 +162,7 @@ class CodeDecisions:
         answers = [attempt(build.decide, question, next_offset, choices) for build in self._builds]
         decision = answers[0 if baseline_from_us is None or node.now_us < baseline_from_us else -1]
         self._activity.note(node, question, decision, answers[-1])
+        is_divisible = isinstance(decision, DivisibleResult)
         if self._tracer is not None and kind not in _PLACING:  # another placement would use up random numbers
             for flaws, objects, repaired in self._tracer.acting(question, next_offset, decision):
                 self._activity.acts += [Act(node.now_us, flaw, one) for flaw in flaws for one in sorted(objects)]
@@ -141,10 +170,13 @@ class CodeDecisions:
                     decision = repaired
         if isinstance(decision, Exception):
             raise decision
+        if is_divisible and len(decision.records) > 1:
+            # Kafka's batches end after 10,000 records, which in a large cluster can be anywhere in a result.
+            decision.first_batch = self._splits.between(1, len(decision.records) - 1)
         return decision
 
     def _placement(self, question: Question, next_offset: int) -> Choices:
         """Propose the model's random placement, on which scenarios rely, unless the patch is about placement."""
         choices = choices_of(attempt(self._model.decide, question, next_offset))._replace(seed=self._stream.bits(48))
-        is_patched = any(name.startswith(_PLACEMENT_PACKAGE) for name in self._activity.changed)
+        is_patched = any(one.outer_class.startswith(_PLACEMENT_PACKAGE) for one in self._activity.measurement.changes)
         return choices._replace(placement=()) if is_patched else choices

@@ -1,13 +1,14 @@
 """The implementation of a controller's `Decisions` that asks Kafka's own classes.
 
 The model still decides on ACLs, quotas, credentials and feature levels, and on whether a setting's value is valid.
-Changes of the log wait here until the next question, so a standby costs no call.
+Changes of the log wait here until the next question or until `catch_up`, so a standby costs few calls.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.jvm import BridgedController, Command, Jvm
+from fencepost.harness.kafka_code.coverage.measurement import MeasuredJvm
+from fencepost.harness.kafka_code.jvm import BridgedController, Command
 from fencepost.harness.kafka_code.records import RECOVERY_STATES, RESOURCE_TYPES, KafkaRecord, Translation, records_of
 from fencepost.model.configuration.releases import Release
 from fencepost.model.controller.configuration_control import (
@@ -51,6 +52,9 @@ _OPERATIONS = (
 )
 #: The kinds of question that Kafka's classes answer.
 KINDS = (*_BROKER_QUESTIONS.values(), *map(str, Task), *_OPERATIONS)
+#: Released Kafka does not write these atomically, but the rules expect a broker's state and its partitions to change
+#: in one batch. So they are never split.
+_OF_BROKER_STATE = ("register", "heartbeat", "unregister-broker", Task.FENCE_STALE_BROKER)
 
 
 def kind_of(question: Question) -> str | None:
@@ -75,11 +79,19 @@ class Frame(NamedTuple):
 
 
 class KafkaFault(ControllerFault):
-    """An exception of Kafka's classes, with its frames from the innermost. is_fatal: a record could not be applied."""
+    """An exception of Kafka's classes, with its frames from the innermost.
 
-    def __init__(self, message: str, frames: Sequence[Frame], is_fatal: bool) -> None:
-        super().__init__(f"{message} at {', '.join(map(str, frames))}")
-        self.message, self.frames, self.is_fatal = message, frames, is_fatal
+    command: if it is fatal, what the controller was doing at `time_us`, such as "apply".
+    """
+
+    def __init__(self, answer: Mapping[str, Any]) -> None:
+        self.message, self.frames = answer["fault"], [Frame(*frame) for frame in answer["frames"]]
+        self.time_us, self.command, self.is_fatal = answer["timeUs"], answer["command"], bool(answer["command"])
+        super().__init__(f"{self.message} at {', '.join(map(str, self.frames))}" if self.frames else self.message)
+
+
+class DivisibleResult(Result):
+    """A result of several records that Kafka need not write atomically."""
 
 
 class Choices(NamedTuple):
@@ -98,8 +110,8 @@ class Choices(NamedTuple):
 class KafkaDecisions:
     """Kafka's state machines for the controller process of `model`, at the feature levels of `release`."""
 
-    def __init__(self, model: ModelDecisions, jvm: Jvm, release: Release) -> None:
-        self._model, self._controller = model, BridgedController(jvm)
+    def __init__(self, model: ModelDecisions, jvm: MeasuredJvm, release: Release) -> None:
+        self._model, self._controller = model, BridgedController(*jvm)
         self._stream = model.node.simulation.streams(f"Kafka's controller {model.node.node_id}")
         self.translation = Translation(model, release)
         self._commands = [self._creation()]
@@ -150,18 +162,29 @@ class KafkaDecisions:
         if (kind := kind_of(question)) is None:
             return self._model.decide(question, next_offset)
         choices = choices or Choices()
-        asked = kind, self._model.node.now_us, self._arguments(question, next_offset, choices)
-        commands, self._commands = self._commands, []
-        answer = self._controller.ask(commands, asked)
+        answer = self._ask(kind, self._arguments(question, next_offset, choices))
         if "fault" in answer:
-            raise KafkaFault(answer["fault"], [Frame(*frame) for frame in answer["frames"]], answer["isFatal"])
+            raise KafkaFault(answer)
         if "refusal" in answer:
             raise ApiError(answer["refusal"])
         if isinstance(question, AdminRequest):
-            return self._admin_result(question, answer, choices)
-        records = self._records(answer)
-        response = self._response(question, records, answer["error"], answer["response"])
-        return Result(records, response, self._failpoints(question, records, answer["error"]))
+            result = self._admin_result(question, answer, choices)
+        else:
+            records = self._records(answer)
+            response = self._response(question, records, answer["error"], answer["response"])
+            result = Result(records, response, self._failpoints(question, records, answer["error"]))
+        if answer["isAtomic"] or kind in _OF_BROKER_STATE or len(result.records) < 2:
+            return result
+        return DivisibleResult(result.records, result.response, result.points)
+
+    def catch_up(self) -> KafkaFault | None:
+        """Run the queued calls. Return the exception with which they would end the process. Raises BridgeError."""
+        answer = self._ask("nothing", None) if self._commands else {}
+        return KafkaFault(answer) if "fault" in answer else None
+
+    def _ask(self, kind: str, arguments: Any) -> dict[str, Any]:
+        commands, self._commands = self._commands, []
+        return self._controller.ask(commands, (kind, self._model.node.now_us, arguments))
 
     # --- questions ----------------------------------------------------------------------------------------------------
 

@@ -1,7 +1,6 @@
 """The JVM that holds Kafka's controller classes. Each process starts its own, which ends with that process."""
 
 import atexit
-import hashlib
 import json
 import os
 import select
@@ -16,14 +15,17 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.java.class_paths import jar_of, release_of
-from fencepost.harness.java.distributions import cache, java_command, javac_command, locked
+from fencepost.harness.java.distributions import java_command
+from fencepost.harness.kafka_code.compilation import cached, first_error, source_of
+from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
+from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
 from fencepost.histories.errors import InputError, PluginError
 
 #: (name, simulated time in microseconds, arguments)
 Command = tuple[str, int, Any]
 ANSWER_TIMEOUT_S = 60
-#: The bridge asks which classes are initialised. The JVM's own warnings must not get among the answers.
-_OPTIONS = ("--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
+#: The JVM's own warnings must not get among the answers.
+_OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
 _DEBUGGER = "-agentlib:jdwp=transport=dt_socket,server=y,suspend=y,quiet=y,address=127.0.0.1:"
 
 
@@ -33,29 +35,19 @@ class BridgeError(PluginError):
 
 def compiled_bridge(class_path: str, edition: str) -> Path:
     """Return the folder with the bridge's classes for this Kafka, compiled at first use. Raises InputError."""
-    sources = sorted(Path(__file__).parent.glob("*.java"))
-    content = b"".join(file.read_bytes() for file in (*sources, jar_of(class_path, "kafka-metadata")))
-    folder = cache() / f"bridge-{hashlib.sha256(content + edition.encode()).hexdigest()[:16]}"
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-        with locked(folder / "lock"):
-            if not (folder / "complete").exists():
-                _compile(class_path, sources, folder)
-    except OSError as error:
-        raise InputError(f"{folder}: the bridge cannot be cached there: {error.strerror}; set XDG_CACHE_HOME") from None
-    return folder
+    package = Path(__file__).parent
 
+    def fill(folder: Path) -> None:
+        if why := first_error(package, class_path, folder):
+            raise InputError(
+                f"the bridge does not compile with Kafka {release_of(class_path)} ({why}); it needs Kafka 4 and "
+                "JDK 17, so keep the signatures that it calls, or set JAVA_HOME"
+            )
+        (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
 
-def _compile(class_path: str, sources: list[Path], folder: Path) -> None:
-    done = subprocess.run(javac_command(class_path, sources, folder), capture_output=True, text=True)
-    if done.returncode:
-        why = done.stderr.partition("\n")[0].removeprefix(f"{sources[0].parent}/")
-        raise InputError(
-            f"the bridge does not compile with Kafka {release_of(class_path)} ({why}); it needs Kafka 4 and JDK 17, "
-            "so keep the signatures that it calls, or set JAVA_HOME"
-        )
-    (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
-    (folder / "complete").touch()
+    return cached(
+        "bridge", source_of(package) + jar_of(class_path, "kafka-metadata").read_bytes() + edition.encode(), fill
+    )
 
 
 class Jvm:
@@ -63,16 +55,21 @@ class Jvm:
 
     edition: tells apart the contents of a class path with the user's own files.
     debug_port: it waits for a debugger on this port of the loopback address, and may then take any time to answer.
+    measured: the classes that get JaCoCo's probes, and the packages, each with a slash at its end.
     """
 
-    def __init__(self, class_path: str, edition: str = "", debug_port: int | None = None) -> None:
-        self._class_path, self._edition, self._debug_port = class_path, edition, debug_port
-        command = java_command(
-            f"{compiled_bridge(class_path, edition)}:{class_path}",
-            "org.apache.kafka.controller.Bridge",
-            heap_mb=512,
-            options=_OPTIONS if debug_port is None else (*_OPTIONS, f"{_DEBUGGER}{debug_port}"),
-        )
+    def __init__(
+        self, class_path: str, edition: str = "", debug_port: int | None = None, measured: tuple[str, ...] = ()
+    ) -> None:
+        self._arguments, self._debug_port = (class_path, edition, debug_port, measured), debug_port
+        self._accounts = Accounts() if measured else None
+        entries, options = [str(compiled_bridge(class_path, edition)), class_path], list(_OPTIONS)
+        if measured:
+            entries.insert(0, tools_class_path())
+            options.append(agent_option(measured))
+        if debug_port is not None:
+            options.append(f"{_DEBUGGER}{debug_port}")
+        command = java_command(":".join(entries), "org.apache.kafka.controller.Bridge", heap_mb=512, options=options)
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the process
         # In its own session it survives Ctrl-C, after which a command still finishes its result.
         self.process = subprocess.Popen(
@@ -92,7 +89,7 @@ class Jvm:
         atexit.register(self.close)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return jvm_of, (self._class_path, self._edition, self._debug_port)
+        return jvm_of, self._arguments
 
     @property
     def is_usable(self) -> bool:
@@ -112,14 +109,21 @@ class Jvm:
         dropped, self._dropped = self._dropped, []
         return self._call({"controller": controller, "commands": commands, "question": question, "dropped": dropped})
 
-    def initialised(self, classes: list[str]) -> set[str]:
-        """Return those of the classes that this JVM has used so far, in any run. Raises BridgeError."""
-        return set(self._call({"classes": classes})["initialised"])
+    def book_to(self, hits: Hits | None) -> None:
+        """Count what runs from now on for the run with these hits, or for none. Raises BridgeError."""
+        if self._accounts is not None and self._accounts.current is not hits:
+            self._accounts.book(self._call({"collect": True}))
+            self._accounts.current = hits
+
+    def collect(self, hits: Hits) -> Hits:
+        """Return all that counts so far for the run with these hits. Raises BridgeError."""
+        self.book_to(None)
+        return hits if self._accounts is None else self._accounts.with_initialisers(hits)
 
     def check_fit(self) -> None:
         """Raise BridgeError if the bridge cannot build a controller from these classes."""
         settings = {"node": 0, "sessionUs": 1, "partitions": 1, "replicas": 1, "properties": {}}
-        BridgedController(self).ask([("new", 0, settings)], ("balance-leaders", 0, None))
+        BridgedController(self, Hits()).ask([("new", 0, settings)], ("balance-leaders", 0, None))
 
     def _call(self, request: dict[str, Any]) -> dict[str, Any]:
         if not self.is_usable:
@@ -171,18 +175,22 @@ class Jvm:
 
 
 class BridgedController:
-    """One controller in a JVM. A JVM cannot be copied, so an unpickled controller first repeats all earlier calls."""
+    """One controller in a JVM. A JVM cannot be copied, so an unpickled controller first repeats all earlier calls.
 
-    def __init__(self, jvm: Jvm, calls: Sequence[tuple[list[Command], Command]] = ()) -> None:
-        self._jvm, self._number = jvm, jvm.new_controller()
+    hits: those of its run, unless that is an extra run.
+    """
+
+    def __init__(self, jvm: Jvm, hits: Hits | None, calls: Sequence[tuple[list[Command], Command]] = ()) -> None:
+        self._jvm, self._hits, self._number = jvm, hits, jvm.new_controller()
         self._calls, self._sent = list(calls), 0
         weakref.finalize(self, jvm.drop, self._number)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return BridgedController, (self._jvm, self._calls)
+        return BridgedController, (self._jvm, self._hits, self._calls)
 
     def ask(self, commands: list[Command], question: Command) -> dict[str, Any]:
         """Follow the commands, and return the answer. Raises BridgeError."""
+        self._jvm.book_to(self._hits)
         for earlier in self._calls[self._sent :]:
             self._jvm.ask(self._number, *earlier)
         self._calls.append((commands, question))
@@ -193,9 +201,9 @@ class BridgedController:
 _RUNNING: dict[tuple[object, ...], Jvm] = {}
 
 
-def jvm_of(class_path: str, edition: str = "", debug_port: int | None = None) -> Jvm:
+def jvm_of(class_path: str, edition: str = "", debug_port: int | None = None, measured: tuple[str, ...] = ()) -> Jvm:
     """Return this thread's JVM for that Kafka, and start it if necessary. Raises InputError."""
-    key = class_path, edition, debug_port, threading.get_ident()
+    key = class_path, edition, debug_port, measured, threading.get_ident()
     if key not in _RUNNING or not _RUNNING[key].is_usable:
-        _RUNNING[key] = Jvm(class_path, edition, debug_port)
+        _RUNNING[key] = Jvm(class_path, edition, debug_port, measured)
     return _RUNNING[key]

@@ -4,9 +4,19 @@ from dataclasses import fields
 from typing import Any
 
 from fencepost.harness.kafka_code.comparison import Decision
+from fencepost.harness.kafka_code.decisions import DivisibleResult
 from fencepost.model.controller.decisions import ExpiredHeartbeat, Question, Task
 from fencepost.model.controller.result import ApiError, ControllerFault
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
+
+#: What a controller does at each queued call.
+COMMAND_WORDS = {
+    "apply": "a batch of records",
+    "revert": "its resignation",
+    "load": "a snapshot",
+    "activate": "its activation",
+    "note-heartbeat": "the arrival of a heartbeat",
+}
 
 
 def partition_name(topic_id: str, index: int) -> str:
@@ -55,6 +65,7 @@ def decision_lines(decision: Decision) -> list[str]:
     if isinstance(decision, ApiError):
         return [f"refused with {decision.error}"]
     lines = list(map(_record_words, decision.records))
+    lines += ["the records are not atomic"] if isinstance(decision, DivisibleResult) else []
     if isinstance(decision.response, bool):
         return [*lines, "the task runs again at once"] if decision.response else lines
     return [*lines, _message_words(decision.response)]

@@ -18,7 +18,7 @@ from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.histories.text.plurals import count
 
-_BESIDE_GUARANTEES = (ClaimKind.CHANGE, ClaimKind.PATCH, ClaimKind.PLUGIN_FAULT)
+_BESIDE_GUARANTEES = (ClaimKind.CHANGE, ClaimKind.PATCH, ClaimKind.CHANGED_CODE, ClaimKind.PLUGIN_FAULT)
 
 
 class SessionSummary:

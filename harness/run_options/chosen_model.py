@@ -1,5 +1,7 @@
 """Decides from the options and the schedule whether a run tests its release as released, or repaired."""
 
+from dataclasses import replace
+
 from fencepost.harness.kafka_code.choice import other_build
 from fencepost.harness.run_options.given import ModelOptions, SimulationOptions
 from fencepost.harness.simulation.schedules.schedule_file import (
@@ -34,6 +36,13 @@ def with_chosen_code(spec: RunSpec, options: SimulationOptions) -> tuple[RunSpec
         options.kafka_code, options.kafka_baseline, options.exclude_class, options.kafka_version
     )
     check_kafka_code(spec)
+    if options.kafka_coverage is not None:
+        from fencepost.harness.kafka_code.coverage.report import check_folder
+
+        if spec.kafka_code is None:
+            raise InputError("--kafka-coverage: needs --kafka-code")
+        check_folder(options.kafka_coverage)
+        spec = replace(spec, kafka_code=replace(spec.kafka_code, reports_coverage=True))
     return spec, other_build(stored, spec.kafka_code) if stored else []
 
 

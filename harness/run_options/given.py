@@ -131,6 +131,7 @@ class CodeOptions(Options):
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptions):
     """The options of a simulated run, which `build_spec` reads."""
 
+    kafka_coverage: Path | None = None
     fault: tuple[str, ...] = ()
     assume: tuple[str, ...] = ()
     stays_writable: bool = False

@@ -6,7 +6,7 @@ interrupted campaign resumes. A branch is a copy of the seed's run with one more
 
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, Self
 
@@ -59,6 +59,7 @@ class SeedOutcome:
     extra: JSON data of the campaign's subject.
     private: the run's whole report. It is not written to the journal, because it may hold the user's records.
     figures: with a plugin's change, the measures of its baseline and of its own run.
+    kafka_probes: with --kafka-coverage, JaCoCo's probes of its own run, by class.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
@@ -93,6 +94,7 @@ class SeedOutcome:
     private: "RunReport | None" = None
     figures: Figures = field(default_factory=dict)
     kafka_findings: CodeFindings | None = None
+    kafka_probes: Mapping[str, str] = field(default_factory=dict)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -162,6 +164,8 @@ class SeedOutcome:
             data["kafka_findings"] = findings.to_data()
         if not self.figures:
             del data["figures"]
+        if not self.kafka_probes:
+            del data["kafka_probes"]
         return {
             **data,
             "violations": [violation.to_data() for violation in self.violations],

@@ -82,6 +82,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
     outcome.figures = result.figures
     outcome.kafka_findings = CodeFindings.from_data(result.header.kafka_findings)
+    outcome.kafka_probes = dict(result.header.kafka_probes)
     outcome = _unless_accepted(config, result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":

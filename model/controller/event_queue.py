@@ -55,6 +55,6 @@ class EventQueue:
     def _continue(self, step: Callable[..., None], args: tuple[Any, ...]) -> None:
         self._working = False
         step(*args)
-        if self._node.incarnation == self._incarnation:
+        if self._node.incarnation == self._incarnation and not self._working:
             self._events.popleft()
             self._run()

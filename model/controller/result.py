@@ -38,12 +38,14 @@ class Result:
     response: sent when the records are committed. For a periodic task: whether it has more work to do at once.
     after_append: called with the last offset that the controller has appended.
     points: the failpoints that are hit after the append.
+    first_batch: if set, only so many records are appended at first, and a failover can come before the others.
     """
 
     records: list[Any] = field(default_factory=list)
     response: Any = None
     points: tuple[str, ...] = ()
     after_append: tuple[Callable[..., None], tuple[Any, ...]] | None = None
+    first_batch: int = 0
 
 
 def refused(error: str) -> Result:

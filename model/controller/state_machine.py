@@ -18,6 +18,7 @@ transactions (a result that exceeds the batch limit is split, even where Kafka w
 
 from collections import deque
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, NamedTuple, cast
 
 from fencepost.model.configuration.cluster.precedence import MIN_ISR
@@ -194,7 +195,14 @@ class ControllerStateMachine:
 
     def _finish_write(self, result: Result, reply: Reply | None, response_type: type) -> None:
         try:
-            self._complete(result, reply)
+            if result.first_batch:
+                self._append(result.records[: result.first_batch])
+                rest = replace(result, records=result.records[result.first_batch :], first_batch=0)
+                # Raft writes and replicates the first batch meanwhile.
+                pause_us = 2 * self._config.controller_quorum_append_linger_us
+                self.queue.work(pause_us, self._finish_write, rest, reply, response_type)
+            else:
+                self._complete(result, reply)
         except NotLeaderError:
             _answer(reply, response_type(errors.NOT_CONTROLLER))
             self._renounce()

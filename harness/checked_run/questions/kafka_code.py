@@ -5,17 +5,19 @@ from collections.abc import Iterable, Sequence
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
+from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.runs.trial import Answer
-from fencepost.harness.results.violations.reported import Subject, subjects_of
+from fencepost.harness.results.violations.order import is_guarantee
+from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 
 
 def note_code_activity(run: CheckedExecution) -> None:
-    """Put into the header what Kafka's code has done. Call it first, because an extra run may load further classes."""
+    """Put into the header what Kafka's code has done. Call it before any extra run."""
     if (activity := run.execution.code_activity) is not None:
         run.header.kafka_findings = activity.findings.to_data()
         try:
@@ -36,6 +38,9 @@ def ask_about_kafka_code(run: CheckedExecution, trials: Trials, acts: Sequence[A
         usual = own if unpatched is None else unpatched.subjects
         if own and not run.header.plugin_gaps:
             flaws = FlawSearch(run, trials, acts, usual).flaws()
+            if unpatched is not None:
+                harms = {one.rule for one in violations_of(run.results) if is_guarantee(one)}
+                flaws = unless_only_patch_harms(run.spec, trials, flaws, harms)
         unclear = [one for one in own if flaws[one] is None or (unpatched and unpatched.answer(one) is Answer.OPEN)]
         findings = findings._replace(unclear=_rules(unclear))
         if run.spec.has_patch:
@@ -44,6 +49,10 @@ def ask_about_kafka_code(run: CheckedExecution, trials: Trials, acts: Sequence[A
             findings = findings._replace(broke=_rules({*own} - {*both, *unclear}), fixed=fixed, both=_rules(both))
     if new := next((one for one in findings.exceptions if one.is_new), None):
         run.leave_open(GapKind.COMMAND_FAILED, f"the patch throws where its baseline does not: {new.message}")
+    elif missed := activity.missed_stop:
+        run.leave_open(
+            GapKind.COMMAND_FAILED, f"Kafka's code would have stopped controller {missed.node}: {missed.message}"
+        )
     run.header.kafka_findings = findings.to_data()
     return flaws
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
-from fencepost.checkers.core.plugin_claims import waived_words
+from fencepost.checkers.core.plugin_claims import patch_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
@@ -368,6 +368,8 @@ def add_guarantees(
     """Add what a valid result has shown. Beside the user's program, only --verbose has the cluster's guarantees."""
     if verdict == "valid":
         Summary(claims).add_guarantees(screen, asked)
+    else:
+        screen.listed("patch", patch_lines(claims))
     screen.listed("slow", totals.slow_lines(claims))
 
 

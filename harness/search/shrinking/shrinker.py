@@ -20,7 +20,8 @@ from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.results.runs.trial import Answer
+from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of
@@ -89,7 +90,9 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         if isinstance(event, Injected) and event.error is None and event.fault is not None
     }
     violations = violations_of(result.results)
-    violation = next(violation for violation in violations if violation.rule == rule)
+    of_rule = [violation for violation in violations if violation.rule == rule]
+    of_patch = _only_with_patch(result, of_rule)
+    violation = (of_patch or of_rule)[0]
     causes = Causes(result.header, result.events)
     scope = causes.scope(violation)
     # Those in force come first, and then the latest. A fault after the state went wrong is no cause of it.
@@ -107,20 +110,22 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         end_us=result.end_us,
         detected_early=result.stopped_at is not None,
         injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
-        harm=harm_of(violation, violations, result.events) | _harm_of_patch(result, rule),
+        harm=harm_of(violation, violations, result.events) | ({"needs the patch"} if of_patch else set()),
         subject=frozenset(scope.topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
         related=tuple(related),
     )
 
 
-def _harm_of_patch(result: RunResult, rule: str) -> set[str]:
-    """Return a mark if the baseline keeps the rule that long. A smaller run then cannot drift to a flaw of Kafka."""
+def _only_with_patch(result: RunResult, of_rule: list[ReportedViolation]) -> list[ReportedViolation]:
+    """Return the violations that the baseline lacks that long. A smaller run then cannot drift to a flaw of Kafka."""
     if not result.spec.has_patch:
-        return set()
-    until_us = None if result.stopped_at is None else result.end_us + _LATER_US
+        return []
+    rule, until_us = of_rule[0].rule, None if result.stopped_at is None else result.end_us + _LATER_US
     baseline, _ = trials.attempt(without_patch(result.spec), lambda run: run.concluded(until_us), stops_at=rule)
-    return set() if baseline.crash or rule in baseline.rules else {"needs the patch"}
+    if baseline.crash:
+        return []
+    return [one for one in of_rule if rule not in baseline.rules or baseline.answer(one.subject) is Answer.HELD]
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):

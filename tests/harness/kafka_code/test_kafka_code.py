@@ -17,12 +17,14 @@ from command_line import in_process
 from prerequisites import providing
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.java.distributions import javac_command, kafka_artifacts
 from fencepost.harness.kafka_code import jvm
-from fencepost.harness.kafka_code.builds import changed_classes, jvm_with
+from fencepost.harness.kafka_code.coverage.changes import changes_of
+from fencepost.harness.kafka_code.coverage.measurement import Measurement
 from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.trial import Trial
@@ -32,6 +34,7 @@ from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.histories.header import Header
 
 needs_java = pytest.mark.needs("java", "maven")
 CONTROLLER = "org/apache/kafka/controller/"
@@ -106,6 +109,7 @@ def fencepost(tmp_path, monkeypatch, capsys):
         ("--kafka-code . --kafka-baseline .", "has no class of Kafka"),
         ("--kafka-code . --kafka-baseline stuck.json", "cannot be read as a jar"),
         ("--kafka-baseline 4.3.0", "needs --kafka-code"),
+        ("--kafka-coverage coverage", "needs --kafka-code"),
         ("--kafka-code 4.3.0 --exclude-class A", "no changed class"),
         pytest.param("--kafka-code 4.3.0 --bug KIP-903", "Kafka's classes make", marks=needs_java),
         pytest.param("--kafka-code 4.3.0 --schedule rolling-upgrade", "rehearse an upgrade", marks=needs_java),
@@ -179,11 +183,10 @@ def test_a_patch_that_breaks_the_rule_of_a_known_flaw_is_not_accepted():
 
 
 @needs_java
-def test_a_fix_is_valid_only_if_its_changed_classes_ran_or_are_excluded():
+def test_a_fix_is_valid_only_if_its_changed_lines_ran_or_are_excluded():
     result = run(spec_with(metadata_jar("4.2.0"), "4.3.0"))
-    assert result.verdict == "unknown"
-    assert re.search(r"controller\.QuorumController.* never ran", result.gaps[0].message)
-    idle = [name for name, has_run in result.header.changed_classes.items() if not has_run]
+    assert (result.verdict, "which never ran" in result.gaps[0].message) == ("unknown", True)
+    idle = sorted({name.partition(":")[0] for name, has_run in result.header.changed_lines.items() if not has_run})
     assert run(spec_with(metadata_jar("4.2.0"), "4.3.0", excluded=idle[1:])).verdict == "unknown"
     result = run(spec_with(metadata_jar("4.2.0"), "4.3.0", excluded=idle))
     assert result.verdict == "valid"
@@ -191,14 +194,24 @@ def test_a_fix_is_valid_only_if_its_changed_classes_ran_or_are_excluded():
 
 
 @needs_java
-def test_a_patch_that_never_differs_is_unknown_and_has_the_history_of_its_baseline():
+def test_a_patch_that_never_runs_is_unknown_and_has_the_history_of_its_baseline():
     spec = spec_with(classes_of("4.2.0", REASSIGNMENT), "4.3.0", flaw="KIP-903")
     result = run(spec)
     assert result.verdict == "unknown"
-    assert "never decided differently" in result.gaps[0].message
+    assert "which never ran" in result.gaps[0].message
     assert result.digest == run(spec.with_kafka_code("4.3.0")).digest
     classes_of("4.3.0", REASSIGNMENT)
     assert "was rebuilt" in run(spec).gaps[0].message
+
+
+@pytest.mark.parametrize(
+    ("differences", "has_run", "why"),
+    [(1, True, ""), (0, True, "never decided differently"), (1, False, "changes a.B, which never ran")],
+)
+def test_a_run_that_was_stored_without_changed_lines_keeps_its_verdict(differences, has_run, why):
+    header = Header(kafka_decisions=9, different_decisions=differences, changed_classes={"a.B": has_run})
+    gaps = [gap.message for claim in plugin_claims(header, ()) for gap in claim.gaps]
+    assert [why in gap for gap in gaps] == ([True] if why else [])
 
 
 @needs_java
@@ -219,7 +232,9 @@ def test_a_stored_failure_needs_its_path_again_and_shows_its_fix(fencepost, monk
     with pytest.raises(AssertionError, match="ReassignmentEnds"):
         regression_test()
     classes_of("4.2.0", REASSIGNMENT)
-    assert "the failure is gone" in fencepost("replay", directory, *patch)[1]
+    code, out, _ = fencepost("replay", directory, *patch)
+    assert (code, "the failure is gone" in out) == (0, True)
+    assert fencepost("run", "--schedule", directory, *patch)[0] == 2  # it no longer changes any code
     regression_test()
 
 
@@ -271,7 +286,9 @@ def test_a_source_tree_uses_its_rebuilt_module_and_a_distribution_as_its_baselin
     Path("distribution/libs").symlink_to(jars("4.3.0"))
     code = RunSpec(1).with_kafka_code("tree", "distribution").kafka_code
     assert (code.release, code.options) == ("4.3.0", " --kafka-code tree --kafka-baseline distribution")
-    assert f"org.apache.kafka.controller.{REASSIGNMENT}" in changed_classes(code.build, code.baseline)
+    assert f"org.apache.kafka.controller.{REASSIGNMENT}" in {
+        one.outer_class for one in changes_of(code.build, code.baseline)
+    }
 
 
 @pytest.mark.conformance
@@ -296,7 +313,7 @@ def test_a_breakpoint_does_not_change_a_replay(fencepost):
 
 @needs_java
 def test_a_suspended_jvm_ends_when_its_owner_is_gone():
-    running = jvm_with(spec_with(classes_of("4.2.0", REASSIGNMENT), "4.3.0").kafka_code.build)
+    running = Measurement(spec_with(classes_of("4.2.0", REASSIGNMENT), "4.3.0").kafka_code).own.jvm
     running.process.send_signal(signal.SIGSTOP)
     running._watchdog.stdin.close()  # as the system does for a killed process
     assert running.process.wait() == -signal.SIGKILL

@@ -78,6 +78,7 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.cli.commands.campaign import output as campaign_output
     from fencepost.harness.cli.commands.campaign import page as campaign_page
     from fencepost.harness.cli.commands.common import shrink_output
+    from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
@@ -118,6 +119,8 @@ def campaign(options: CampaignOptions) -> int:
             )
     # `unstored` says why a run could not be written to disk.
     output.warn_unstored([*done.unstored, *(minimal.unstored for minimal in shrunk.values())])
+    probes = (outcome.kafka_probes for outcome in done.all_outcomes(with_claims=False))
+    write_coverage(options.kafka_coverage, config.kafka_code, probes)
     minimal = {rule: minimal.result.run_directory for rule, minimal in shrunk.items()}
     write_junit(
         options.junit,

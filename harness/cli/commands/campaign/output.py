@@ -362,7 +362,7 @@ def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapp
     """List every broken rule. Then explain the failures that no known flaw of Kafka causes, or else the worst."""
     add_breaches_as_released(screen, campaign, partial(replay_of, campaign))
     for rule, outcome in campaign.failures_to_tell().items():
-        violation = next(violation for violation in outcome.violations if violation.rule == rule)
+        violation = next(violation for violation in lowest_first(outcome.violations) if violation.rule == rule)
         screen.heading(f"What happened in {outcome.name}", style="bold")
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
     if campaign.series.accepted_flaws and campaign.verdict == "valid":

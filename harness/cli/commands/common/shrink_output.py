@@ -12,6 +12,7 @@ from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.screen import Screen, Shown
+from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.words import shape_words
@@ -75,7 +76,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
-    violation = next(violation for violation in report_of(shrunk.result).violations if violation.rule == shrunk.rule)
+    violation = next(one for one in lowest_first(report_of(shrunk.result).violations) if one.rule == shrunk.rule)
     directory = shrunk.result.run_directory
     replay = (
         None

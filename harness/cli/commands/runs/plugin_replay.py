@@ -1,6 +1,7 @@
 """`fencepost replay` with another plugin or build of Kafka than the run had: it shows whether the failure remains.
 
-That is how a fix is tried. The other code is another model, so the exit code is 0 only if the history is identical.
+That is how a fix is tried. The other code is another model, so the exit code is 0 only if the history is identical,
+or if a patch of Kafka has removed the failure, and nothing else is against VALID.
 """
 
 import shlex
@@ -9,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE
+from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.checked_run.explanation import explain
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.kafka_code.choice import KafkaCode, other_build
@@ -61,13 +64,17 @@ def replay_edited(
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
     stored_rules = {violation.rule for violation in compared.report.violations}
     remains, outcome = _outcome(stored_rules, result)
-    compared = replace(compared, gaps=_new_problems(stored_rules, result))
-    exit_code = EXIT_CODES[compared.verdict]
+    compared = replace(compared, gaps=_new_problems(stored_rules, result, remains))
+    is_fixed = (
+        remains is False and spec.has_patch and not compared.gaps and not other_code(compared.report.plugins, plugins)
+    )
+    verdict = VALID if is_fixed else compared.verdict
     if as_json:
         output.print_json(
-            {**replay_data(compared), "failure_remains": remains, "with_plugins": report_to_data(report_of(result))}
+            replay_data(compared)
+            | {"verdict": verdict, "failure_remains": remains, "with_plugins": report_to_data(report_of(result))}
         )
-        return exit_code
+        return EXIT_CODES[verdict]
     screen = Screen(verbose=verbose)
     screen.heading(f"{'; '.join(edits)}{outcome}", style="yellow", hang=2)
     output.add_verdict(screen, report_of(result), shown_by="--verbose shows them")
@@ -81,14 +88,15 @@ def replay_edited(
         "store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins, code)}"
     )
     screen.show()
-    return exit_code
+    return EXIT_CODES[verdict]
 
 
-def _new_problems(stored_rules: set[str], result: RunResult) -> list[Gap]:
+def _new_problems(stored_rules: set[str], result: RunResult, remains: bool | None) -> list[Gap]:
     """Return why an identical history is no pass: an added rule can fail on it, or leave it unchecked."""
     rules = dict.fromkeys(violation.rule for violation in violations_of(result.results))
     broken = [Gap(GapKind.NOT_CHECKED, f"{rule} breaks too") for rule in rules if rule not in stored_rules]
-    return [*broken, *result.gaps]
+    # A correction may restore the baseline. That the failure is gone shows that it was built.
+    return [*broken, *(gap for gap in result.gaps if gap != NO_CHANGED_CODE or remains is not False)]
 
 
 def _outcome(stored_rules: set[str], result: RunResult) -> tuple[bool | None, str]:

@@ -64,7 +64,8 @@ class ReplayOptions(VerdictOptions, CodeOptions):
 def replay(options: ReplayOptions) -> int:
     """Run a stored run (default: the latest) again, and give its verdict.
 
-    Exit code 0 means identical. Your program is rerun only if the run used --virtual-time.
+    Exit code 0 means identical, or fixed by a patch of Kafka. Your program is rerun only if the run used
+    --virtual-time.
     """
     from fencepost.harness.cli.commands.runs.given_code import given_code
 

@@ -2,6 +2,7 @@
 
 import time
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -52,13 +53,14 @@ def run(options: SimulationOptions) -> int:
     if options.schedule or options.fault:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
-    return run_and_print(run_options, options)
+    return run_and_print(run_options, options, options.kafka_coverage)
 
 
-def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
+def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_folder: Path | None = None) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
     from fencepost.harness.checked_run import run as runs
     from fencepost.harness.checked_run.explanation import explain
+    from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.results.analysis.fault_effects import fault_effects
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run_report
@@ -110,6 +112,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions) -> int:
             given=spec,
         )
     output.warn_unstored([report.unstored])
+    write_coverage(coverage_folder, spec.kafka_code, [result.header.kafka_probes])
     notes = run_options.all_notes(cluster)
     case = case_of(spec.name, report, replay, time.monotonic() - started, notes)
     write_junit(options.junit, "run", lambda: [case], summary_of(report))

@@ -1,0 +1,83 @@
+"""The lines in which a patch differs from its baseline, and those that --exclude-class names."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
+from functools import lru_cache
+from pathlib import Path
+from typing import NamedTuple
+
+from fencepost.checkers.core.plugin_claims import PART
+from fencepost.harness.kafka_code.choice import Build
+from fencepost.harness.kafka_code.class_files import different_files, jars_of
+from fencepost.harness.kafka_code.compilation import cached
+from fencepost.harness.kafka_code.coverage.hits import Hits, Place
+from fencepost.harness.kafka_code.coverage.tools import run_tool, tools_class_path
+
+
+class Change(NamedTuple):
+    """Changed code of one line that runs as a whole. A line with branches can have several.
+
+    name: as results show it, such as "PartitionChangeBuilder.electAnyLeader:264".
+    method: the method in the source, which for a lambda is the one around it.
+    is_removed: the code and its line are the baseline's.
+    probes: a bit for each probe that shows that it has run. None if it only logs or throws.
+    """
+
+    name: str
+    place: Place
+    method: str
+    is_removed: bool
+    probes: int | None
+
+    @property
+    def outer_class(self) -> str:
+        """The full name of its top-level class."""
+        return self.place.class_name.replace("/", ".").partition("$")[0]
+
+    def has_run(self, hits: Hits) -> bool:
+        """Return whether it has run, or need not."""
+        passed = hits.probes.get(self.place.class_name, 0)
+        return self.probes is None or bool(self.probes & passed) or self.place in hits.interrupted
+
+    def is_excluded(self, patterns: Iterable[str]) -> bool:
+        """Return whether a pattern matches its class, with or without the package, or is CLASS.METHOD for it."""
+        full = self.place.class_name.replace("/", ".")
+        simple = full.rpartition(".")[2]
+        classes = {name for one in (full, simple) for name in (one, one.replace("$", "."), one.partition("$")[0])}
+        for pattern in patterns:
+            owner, _, method = pattern.rpartition(".")
+            of_class = [pattern, owner] if fnmatchcase(self.method, method) else [pattern]
+            if any(fnmatchcase(name, one) for name in classes for one in of_class):
+                return True
+        return False
+
+
+@lru_cache(maxsize=4)
+def changes_of(build: Build, baseline: Build | None) -> Sequence[Change]:
+    """Return the changed code of a build's server classes; none without a baseline. Raises InputError."""
+    if baseline is None or not (classes := different_files(build, baseline)):
+        return ()
+
+    def fill(folder: Path) -> None:
+        lines = [jars_of(build), jars_of(baseline), *classes]
+        rows = run_tool("Comparison", lines, purpose=f"compare {build.words} with {baseline.words}")
+        (folder / "rows").write_text(rows, "utf-8")
+
+    folder = cached("comparison", f"{build.digest} {baseline.digest} {tools_class_path()}".encode(), fill)
+    return tuple(_changes_in((folder / "rows").read_text("utf-8").splitlines()))
+
+
+def _changes_in(rows: Iterable[str]) -> Iterator[Change]:
+    changes, parts = [], Counter[str]()
+    for row in rows:
+        side, class_name, method, frame_method, line, probes = row.split("\t")
+        bits = None if probes == "-" else sum(1 << int(probe) for probe in probes.split())
+        changes.append(Change("", Place(class_name, frame_method, int(line)), method, side == "baseline", bits))
+    for change in sorted(changes, key=lambda one: (one.is_removed, one.outer_class, one.place.line)):
+        place = change.place
+        name = f"{place.class_name.rpartition('/')[2]}.{change.method}" + (f":{place.line}" if place.line else "")
+        name += " of the baseline" if change.is_removed else ""
+        if change.probes is not None:
+            parts[name] += 1
+        yield change._replace(name=f"{name}{PART}{parts[name]}" if parts[name] > 1 else name)

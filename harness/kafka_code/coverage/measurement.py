@@ -1,0 +1,63 @@
+"""Starts the JVMs of a patch and its baseline so that they measure the changed code, and reads them for one run."""
+
+from typing import NamedTuple
+
+from fencepost.harness.kafka_code.choice import Build, KafkaCode
+from fencepost.harness.kafka_code.class_files import class_path_of
+from fencepost.harness.kafka_code.coverage.changes import changes_of
+from fencepost.harness.kafka_code.coverage.hits import Hits
+from fencepost.harness.kafka_code.jvm import Jvm, jvm_of
+from fencepost.histories.header import Header
+
+#: What --kafka-coverage reports on, besides the changed classes.
+REPORTED_PACKAGES = tuple(f"org/apache/kafka/{name}/" for name in ("controller", "image", "metadata", "timeline"))
+
+
+class MeasuredJvm(NamedTuple):
+    """A build's JVM as one run uses it. hits: what that run has run there; None for an extra run."""
+
+    jvm: Jvm
+    hits: Hits | None = None
+
+    def collected(self) -> Hits:
+        """Return what counts for the run so far. Raises BridgeError."""
+        return self.jvm.collect(self.hits) if self.hits else Hits()
+
+
+class Measurement:
+    """The JVMs of one run. No two builds share one. Raises InputError.
+
+    changes: all changed code, also that which is excluded.
+    """
+
+    def __init__(self, code: KafkaCode) -> None:
+        self._code, self.changes = code, changes_of(code.build, code.baseline)
+        reported = REPORTED_PACKAGES if code.reports_coverage else ()
+        self.own = self._jvm(code.build, (*reported, *self._classes(is_removed=False)), code.debug_port)
+        self.baseline = self._jvm(code.baseline, self._classes(is_removed=True)) if code.baseline else None
+
+    def _classes(self, is_removed: bool) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(one.place.class_name for one in self.changes if one.is_removed == is_removed))
+
+    def _jvm(self, build: Build, measured: tuple[str, ...], debug_port: int | None = None) -> MeasuredJvm:
+        jvm = jvm_of(class_path_of(build), build.digest + build.stamp if build.entries else "", debug_port, measured)
+        return MeasuredJvm(jvm, None if self._code.is_extra_run else Hits())
+
+    def in_header(self) -> Header:
+        """Return which changed code has run so far. What an extra run has run counts nowhere. Raises BridgeError."""
+        if self._code.is_extra_run:
+            return Header()
+        own = self.own.collected()
+        header = Header(kafka_probes=own.to_data()) if self._code.reports_coverage else Header()
+        if self.baseline is not None:
+            usual, excluded = self.baseline.collected(), self._code.excluded
+            have_run = {
+                change: change.has_run(usual if change.is_removed else own)
+                for change in self.changes
+                if not change.is_excluded(excluded)
+            }
+            header.changed_lines = {one.name: has_run for one, has_run in have_run.items() if one.probes is not None}
+            required = [change for change in have_run if change.probes is not None]
+            idle = {one.outer_class for one in required} - {one.outer_class for one in required if have_run[one]}
+            header.changed_classes = {change.outer_class: change.outer_class not in idle for change in have_run}
+        return header
