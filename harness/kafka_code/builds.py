@@ -7,8 +7,8 @@ from pathlib import Path
 from fencepost.harness.java.class_paths import class_path_in, entries_of, is_before, release_of
 from fencepost.harness.kafka_code.choice import Build, KafkaCode, is_version
 from fencepost.harness.kafka_code.class_files import build_of, class_path_of, classes_in
-from fencepost.harness.kafka_code.coverage.measurement import Measurement
 from fencepost.harness.kafka_code.jvm import BridgeError
+from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.releases import named_release
 

@@ -12,7 +12,6 @@ from typing import NamedTuple
 from fencepost.harness.java.class_paths import entries_of
 from fencepost.harness.java.distributions import kafka_class_path
 from fencepost.harness.kafka_code.choice import Build
-from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.histories.errors import InputError
 
 _PACKAGES = ("org/apache/kafka/", "kafka/")
@@ -63,10 +62,9 @@ def _stamp(entries: Iterable[Path]) -> str:
     return _hash((status.st_size, status.st_mtime_ns) for status in (file.stat() for file in files if file.exists()))
 
 
-def check_unchanged(build: Build) -> None:
-    """Raise BridgeError if the user's files are no longer those of the digest. A JVM loads classes at any time."""
-    if build.entries and _stamp(map(Path, build.entries)) != build.stamp:
-        raise BridgeError(f"{build.name} was rebuilt or removed during the test; repeat the command")
+def was_rebuilt(build: Build) -> bool:
+    """Return whether the user's files are no longer those of the digest. A JVM loads classes at any time."""
+    return bool(build.entries) and _stamp(map(Path, build.entries)) != build.stamp
 
 
 def classes_in(entries: Sequence[Path]) -> dict[str, ClassFile]:
@@ -100,9 +98,8 @@ def classes_of(build: Build) -> dict[str, ClassFile]:
 def different_files(build: Build, baseline: Build) -> list[str]:
     """Return the server classes that only one build has, or whose bytes differ."""
     own, other = ({name: file.checksum for name, file in classes_of(one).items()} for one in (build, baseline))
-    different = {name for name in own | other if own.get(name) != other.get(name)}
     # The cases of a switch over an enum are in a class of their own, such as Partition$1.
-    different |= {name.partition("$")[0] for name in different}
+    different = {name.partition("$")[0] for name in own | other if own.get(name) != other.get(name)}
     return sorted(
         name for name in own | other if name.partition("$")[0] in different and not _OF_OTHER_PROGRAMS.match(name)
     )

@@ -9,9 +9,9 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.coverage.measurement import MeasuredJvm
 from fencepost.harness.kafka_code.decisions import Choices, KafkaDecisions, KafkaFault, kind_of
 from fencepost.harness.kafka_code.jvm import Jvm
+from fencepost.harness.kafka_code.measurement import MeasuredJvm
 from fencepost.model.configuration.releases import Release
 from fencepost.model.controller.decisions import DecisionSource, ModelDecisions, Question, Task
 from fencepost.model.controller.result import ApiError, ControllerFault, Result

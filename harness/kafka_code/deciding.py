@@ -7,12 +7,13 @@ this is in the history. So a patch that never decides differently has exactly th
 from typing import Any
 
 from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.kafka_code.class_files import check_unchanged
+from fencepost.harness.kafka_code.class_files import was_rebuilt
 from fencepost.harness.kafka_code.comparison import Decision, attempt, choices_of
-from fencepost.harness.kafka_code.coverage.measurement import Measurement
 from fencepost.harness.kafka_code.decisions import Choices, DivisibleResult, KafkaDecisions, KafkaFault, kind_of
 from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
 from fencepost.harness.kafka_code.flaw_tracing import Act, FlawTracer, controller_flaws, different_objects
+from fencepost.harness.kafka_code.jvm import BridgeError
+from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.harness.kafka_code.wording import COMMAND_WORDS, decision_lines, question_words
 from fencepost.histories.header import Header
 from fencepost.model.configuration.releases import named_release
@@ -88,7 +89,8 @@ class CodeActivity:
         for decisions in self._processes.values():
             decisions.catch_up()
         for build in filter(None, (self.code.build, self.code.baseline)):
-            check_unchanged(build)
+            if was_rebuilt(build):
+                raise BridgeError(f"{build.name} was rebuilt or removed during the test; repeat the command")
         own = Header(
             kafka_findings=self.findings.to_data(),
             kafka_decisions=self.decisions,

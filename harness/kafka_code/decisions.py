@@ -7,8 +7,8 @@ Changes of the log wait here until the next question or until `catch_up`, so a s
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.coverage.measurement import MeasuredJvm
 from fencepost.harness.kafka_code.jvm import BridgedController, Command
+from fencepost.harness.kafka_code.measurement import MeasuredJvm
 from fencepost.harness.kafka_code.records import RECOVERY_STATES, RESOURCE_TYPES, KafkaRecord, Translation, records_of
 from fencepost.model.configuration.releases import Release
 from fencepost.model.controller.configuration_control import (

@@ -12,11 +12,12 @@ from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.class_files import classes_of, jars_of
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
-from fencepost.harness.kafka_code.coverage.measurement import REPORTED_PACKAGES
 from fencepost.harness.kafka_code.coverage.tools import run_tool
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 
+#: What --kafka-coverage reports on, besides the changed classes.
+REPORTED_PACKAGES = tuple(f"org/apache/kafka/{name}/" for name in ("controller", "image", "metadata", "timeline"))
 _DATA = "jacoco.exec"
 
 

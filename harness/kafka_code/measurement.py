@@ -6,11 +6,9 @@ from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import class_path_of
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
+from fencepost.harness.kafka_code.coverage.report import REPORTED_PACKAGES
 from fencepost.harness.kafka_code.jvm import Jvm, jvm_of
 from fencepost.histories.header import Header
-
-#: What --kafka-coverage reports on, besides the changed classes.
-REPORTED_PACKAGES = tuple(f"org/apache/kafka/{name}/" for name in ("controller", "image", "metadata", "timeline"))
 
 
 class MeasuredJvm(NamedTuple):
