@@ -35,7 +35,7 @@ def test_the_run_breaks_no_rule():
     have_run = {{method.partition(".")[0] for method, calls in result.header.calls_of_changes.items() if calls}}
     untested = [change for plugin in spec.plugins for change in plugin.changes if change not in have_run]
     untested += [claim.subject for claim in result.claims if claim.kind == "plugin-fault" and not claim.confirmed]
-    untested += [name for name, has_run in (result.header.changed_lines or {}).items() if not has_run]
+    untested += [name for name, has_run in (result.header.changed_lines or {{}}).items() if not has_run]
     assert not untested, "these parts of the plugin or the patch never ran"
 
 
