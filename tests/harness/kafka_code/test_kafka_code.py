@@ -184,12 +184,12 @@ def test_a_patch_that_breaks_the_rule_of_a_known_flaw_is_not_accepted():
 
 @needs_java
 def test_a_fix_is_valid_only_if_its_changed_lines_ran_or_are_excluded():
-    result = run(spec_with(metadata_jar("4.2.0"), "4.3.0"))
-    assert (result.verdict, "which never ran" in result.gaps[0].message) == ("unknown", True)
-    idle = sorted({name.partition(":")[0] for name, has_run in result.header.changed_lines.items() if not has_run})
-    assert run(spec_with(metadata_jar("4.2.0"), "4.3.0", excluded=idle[1:])).verdict == "unknown"
-    result = run(spec_with(metadata_jar("4.2.0"), "4.3.0", excluded=idle))
-    assert result.verdict == "valid"
+    patch = classes_of("4.2.0", REASSIGNMENT, "QuorumController")
+    result = run(spec_with(patch, "4.3.0"))
+    assert result.verdict == "unknown"
+    assert re.search(r"QuorumController.* never ran", result.gaps[0].message)
+    result = run(spec_with(patch, "4.3.0", excluded=["QuorumController"]))
+    assert result.verdict == "valid", result.gaps
     assert "ReassignmentEnds" in result.header.kafka_findings["fixed"]
 
 
