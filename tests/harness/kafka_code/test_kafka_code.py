@@ -183,13 +183,14 @@ def test_a_patch_that_breaks_the_rule_of_a_known_flaw_is_not_accepted():
 
 
 @needs_java
-def test_a_fix_is_valid_only_if_its_changed_lines_ran_or_are_excluded():
+def test_a_fix_is_unknown_until_the_code_that_it_removes_has_run_in_the_baseline():
     patch = classes_of("4.2.0", REASSIGNMENT, "QuorumController")
     result = run(spec_with(patch, "4.3.0"))
     assert result.verdict == "unknown"
     assert re.search(r"QuorumController.* never ran", result.gaps[0].message)
     result = run(spec_with(patch, "4.3.0", excluded=["QuorumController"]))
-    assert result.verdict == "valid", result.gaps
+    idle = [name for name, has_run in result.header.changed_lines.items() if not has_run]
+    assert (result.verdict, idle) == ("unknown", [f"{REASSIGNMENT}.maybeCompleteReassignment:130 of the baseline"])
     assert "ReassignmentEnds" in result.header.kafka_findings["fixed"]
 
 
