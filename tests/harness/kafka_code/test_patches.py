@@ -175,7 +175,7 @@ def test_the_patchs_violation_is_explained_and_not_that_of_a_known_flaw(fencepos
     spec = bug_reproduction("REASSIGNMENT-CHANGED").run_without_bug.to_data()
     creation = spec["workload"][0] | {"key": "other"}
     deletion = {"at_us": 3_600_000, "client": 0, "f": "delete-topic", "key": "other"}
-    spec["workload"] += [creation | {"at_us": 3_300_000}, deletion, creation | {"at_us": 4_000_000, "configs": {}}]
+    spec["workload"] += [creation | {"at_us": 3_300_000}, deletion, creation | {"at_us": 4_000_000}]
     Path("flaw.json").write_text(json.dumps(spec))
     code, out = fencepost(
         "campaign", *PATCH, "--schedule=flaw.json", "--seed=1", "--runs=1", "--jobs=1", "--no-shrink", "--accept=known"
