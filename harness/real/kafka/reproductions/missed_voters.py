@@ -12,12 +12,14 @@ from contextlib import suppress
 from datetime import timedelta
 
 from fencepost.harness.real.kafka.clients.process import ClientProcess
+from fencepost.harness.real.kafka.clients.share_workload import write
 from fencepost.harness.real.kafka.connection.wire import schema
 from fencepost.harness.real.kafka.managed.directed import StepFailed
 from fencepost.harness.real.kafka.managed.dynamic_quorum import DynamicQuorumCluster, QuorumView
-from fencepost.harness.real.kafka.reproductions.stage import Stage
+from fencepost.harness.real.kafka.reproductions.stage import TOPIC, Stage
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.histories.event import INFO, INVOKE, OK
+from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 
 #: Without NoOpRecords, only the script moves the offsets. The timeouts are for a busy machine.
@@ -54,6 +56,7 @@ def missed_voters(stage: Stage) -> None:
         assert views[-1] is not None
         return views[-1]
 
+    stage.must(0, write(TOPIC, 0) | Op(insist=True))
     old = settled(voters, [*voters, added]).leader
     others = [node for node in voters if node != old]
     isolation = stage.inject("isolate", old)

@@ -240,6 +240,19 @@ def test_an_example_loses_nothing_if_the_minimum_was_changed_first(tmp_path: Pat
 
 
 @pytest.mark.conformance
+def test_the_only_voter_acknowledges_a_topic_before_its_fsync(tmp_path: Path) -> None:
+    """ONLY-VOTER-UNSYNCED. Without NoOpRecords, the topic's fsync is the first one that is slow."""
+    faults = ["slow-fsync controller by 6s at 8s for 8s", "create-topic invoices at 8200ms"]
+    settings = ("metadata.max.idle.interval.ms=0", "broker.session.timeout.ms=30000")
+    cluster = ("--controllers=1", "--brokers=1", "--clients=1", "--rate=0")
+    report = _run_schedule(tmp_path, faults, *cluster, *(f"--broker-property={one}" for one in settings))
+    events = read_history(tmp_path / report["run_directory"] / "history.jsonl").events
+    asked, answered = (one for one in events if (one.f, one.key) == ("create-topic", "invoices"))
+    assert answered.type == "ok"
+    assert answered.time_us - asked.time_us < 6_000_000
+
+
+@pytest.mark.conformance
 @pytest.mark.parametrize("is_control", first_or_all([False, True]))
 @pytest.mark.parametrize("flaw", first_or_all(_FLAWS))
 def test_a_reproduction_shows_its_flaw_and_its_control_does_not(tmp_path: Path, flaw: str, is_control: bool) -> None:
