@@ -17,6 +17,7 @@ from sequences.settings import LONG, few_or_all
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.comparison import Listed
 from fencepost.harness.kafka_code.decisions import KINDS, KafkaDecisions
+from fencepost.harness.kafka_code.measurement import MeasuredJvm
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.schedules.schedule_file import examples, own_mode
 from fencepost.harness.simulation.spec.as_released import as_released
@@ -170,7 +171,7 @@ def test_kafkas_classes_can_decide_alone_and_repeat_themselves() -> None:
 
     class ByKafka(DecisionSource):
         def decisions(self, model: ModelDecisions) -> KafkaDecisions:
-            return KafkaDecisions(model, comparison.jvm, comparison.release)
+            return KafkaDecisions(model, MeasuredJvm(comparison.jvm), comparison.release)
 
     spec = reproduction("ELR-PARTITION-ZERO", NEWEST)
     first, second = (list(execution_with(spec, {DecisionSource: ByKafka}).recorder.events) for _ in range(2))
