@@ -46,7 +46,16 @@ if TYPE_CHECKING:
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-_FLAWS = ("late-end-txn", "unreplicated-decision", "late-join", "unstored-start", "counted-twice", "missed-voters")
+_FLAWS = (
+    "late-end-txn",
+    "unreplicated-decision",
+    "partial-load",
+    "elected-twice",
+    "late-join",
+    "unstored-start",
+    "counted-twice",
+    "missed-voters",
+)
 #: The only options that --flaw takes.
 _OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
 #: The options for a cluster that Fencepost starts.

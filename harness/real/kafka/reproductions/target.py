@@ -14,9 +14,11 @@ from fencepost.harness.real.kafka.managed.dynamic_quorum import DynamicQuorumClu
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
 from fencepost.harness.real.kafka.reproductions.counted_twice import counted_twice
+from fencepost.harness.real.kafka.reproductions.elected_twice import TWO_LONG_PARTITIONS, elected_twice
 from fencepost.harness.real.kafka.reproductions.late_end_txn import late_end_txn
 from fencepost.harness.real.kafka.reproductions.late_join import late_join
 from fencepost.harness.real.kafka.reproductions.missed_voters import IDLE_QUORUM, missed_voters
+from fencepost.harness.real.kafka.reproductions.partial_load import SMALL_READS, partial_load
 from fencepost.harness.real.kafka.reproductions.stage import Stage
 from fencepost.harness.real.kafka.reproductions.unreplicated_decision import unreplicated_decision
 from fencepost.harness.real.kafka.reproductions.unstored_start import LOCK_MS, unstored_start
@@ -61,6 +63,18 @@ REPRODUCTIONS: Mapping[str, Reproduction] = {
     ),
     "unreplicated-decision": Reproduction(
         unreplicated_decision, Shape(controllers=1, brokers=4, clients=2), ClientChoice(has_transactions=True)
+    ),
+    "partial-load": Reproduction(
+        partial_load,
+        Shape(controllers=1, brokers=3, clients=1),
+        ClientChoice(has_transactions=True),
+        settings=SMALL_READS,
+    ),
+    "elected-twice": Reproduction(
+        elected_twice,
+        Shape(controllers=1, brokers=2, clients=2, combined=True),
+        ClientChoice(),
+        settings=TWO_LONG_PARTITIONS,
     ),
     "late-join": Reproduction(
         late_join,

@@ -66,6 +66,14 @@ def test_topics_are_assessed_as_they_are(
     assert (found, words in " ".join(printed.split())) == (code, True)
 
 
+@pytest.mark.parametrize(("release", "stalls"), [("4.0", True), ("3.9", False)])
+def test_groups_stall_below_the_minimum_from_4_0_on(advise: Advise, tmp_path: Path, release: str, stalls: bool) -> None:
+    topics = written(tmp_path / "topics.txt", HEALTHY + described("__consumer_offsets", "1"))
+    printed = " ".join(advise("disk", "--cluster-file", topics, "--kafka-version", release)[1].split())
+    assert "cannot commit now" in printed
+    assert ("heartbeats and offset fetches time out" in printed) == stalls
+
+
 @pytest.mark.parametrize(
     ("client", "replicas", "minimum", "code"),
     [

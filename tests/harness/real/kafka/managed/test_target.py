@@ -205,6 +205,8 @@ _EXAMPLES = {
 #: A flaw -> the rule that it breaks.
 _FLAWS = {
     "late-join": "NoDoubleClientAssignment",
+    "elected-twice": "CommittedOffsetReadable",
+    "partial-load": "TxnAtomicity",
     "late-end-txn": "TxnAtomicity",
     "unreplicated-decision": "TxnAtomicity",
     "unstored-start": "ShareRecordDelivered",
