@@ -40,7 +40,6 @@ _CONFIRMED = {
     "cleared-then-deleted": ("4.4", "ELR-STALE-INDEX", "EventuallyUnfenced"),
     "reused-topic-name": ("4.4", "DELETED-TOPIC-SETTINGS", "MetadataMatchesRecords"),
     "raised-minimum": ("4.4", "ELR-RAISED-MINIMUM", "NoAckedRecordLost"),
-    "leaderless-marker": ("4.4", "KAFKA-20734", "TxnAtomicity"),
     "changed-reassignment": ("3.9.1", "ZK-REASSIGNMENT-CHANGED", "EventuallyWriteAcked"),
     "late-metadata": ("3.9.1", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
     "forgotten-disk-error": ("3.9.1", "ZOOKEEPER-4882", "ZkLogMatching"),

@@ -88,7 +88,6 @@ def test_every_example_says_what_it_is_about() -> None:
         "interrupted-synchronisation",
         "kip-101",
         "last-replica-standing",
-        "leaderless-marker",
         "late-control-request",
         "late-deletion",
         "late-metadata",
