@@ -7,11 +7,13 @@ Example: the brokers' files have log.retention.ms=2000, and orders is created wi
 hold 2000 for it. The setting is then lowered to 5000. Broker 3 is cut off, and can hold only 86400000 until that
 change reaches it.
 
-Until a broker has received a level, it can hold any value that was committed there: for a topic, since its creation.
-So a broker that never asks for a topic's settings may not use the defaults in their place.
+Until a broker has received a level, it can hold a value that was committed there: for a topic, since its creation.
+So a broker that never asks for a topic's settings may not use the defaults in their place. A receipt may never come, so
+a value stops counting once it was replaced before the process started or, in KRaft, within what the broker has applied.
 """
 
 from collections.abc import Iterable, Mapping
+from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from fencepost.checkers.core.routing import EventRouter, handles
@@ -60,6 +62,14 @@ class _Receipt(NamedTuple):
     versions: tuple[_Version, ...]
 
 
+class _Commit(NamedTuple):
+    """A version of one resource's settings, with the index of the event and the end of the batch that committed it."""
+
+    version: _Version
+    event: int = -1
+    end_offset: int = -1
+
+
 class BrokerSettings(EventRouter):
     """Tracks which values of each setting a broker can hold.
 
@@ -77,7 +87,12 @@ class BrokerSettings(EventRouter):
         #: broker -> resource, such as `topic:orders` -> what has reached its process, oldest first
         self._receipts: dict[int, dict[str, list[_Receipt]]] = {}
         #: a topic's id, or another resource -> each committed version
-        self._committed: dict[str, list[_Version]] = {}
+        self._committed: dict[str, list[_Commit]] = {}
+        #: broker -> the index of its process's start
+        self._starts: dict[int, int] = {}
+        #: KRaft broker -> (event index, end offset) of each batch with which its process has passed a change
+        self._applied: dict[int, list[tuple[int, int]]] = {}
+        self._changed_offset = -1
         #: In a procedure, each broker's own file.
         self._files: dict[int, ev.NodeConfigured] = {}
         #: The answers of `numbers` since the last change. Each append asks.
@@ -142,7 +157,9 @@ class BrokerSettings(EventRouter):
         # What the broker received before the creation was about an earlier topic of that name.
         receipts = self._receipts.get(broker, {}).get(f"topic:{topic_of(partition)}", ())
         own = [receipt for receipt in receipts if receipt.event > created]
-        values = _values(self._committed.get(topic_id, []), own, setting.name, since)
+        values = _values(
+            self._still_possible(broker, self._committed.get(topic_id, []), since), own, setting.name, since
+        )
         # An older history does not show when a deletion made a broker fall back to its default retention.
         return values if self.has_receipts or setting is MIN_ISR else [*values, None]
 
@@ -151,7 +168,25 @@ class BrokerSettings(EventRouter):
     ) -> list[str | None]:
         resource = f"{kind}:{owner}"
         receipts = self._receipts.get(broker, {}).get(resource, [])
-        return _values([{}, *self._committed.get(resource, ())], receipts, name, since)
+        committed = self._still_possible(broker, [_Commit({}), *self._committed.get(resource, ())], since)
+        return _values(committed, receipts, name, since)
+
+    def _still_possible(self, broker: int, commits: list[_Commit], since: int) -> list[_Version]:
+        """Return the committed versions that the broker can have held from that event on, even without a receipt."""
+        start = self._starts.get(broker, -1)
+        if len(commits) < 2 or not self.has_receipts or since < start:
+            return [commit.version for commit in commits]
+        applied = next((end for event, end in reversed(self._applied.get(broker, ())) if event <= since), -1)
+        return [
+            *(
+                commit.version
+                for commit, following in pairwise(commits)
+                # A ZooKeeper server that lags may not have the znode, and then there is nothing to receive.
+                if (following.event > start and following.end_offset > applied)
+                or (self._header.zookeepers and not commit.version)
+            ),
+            commits[-1].version,
+        ]
 
     # --- events ---------------------------------------------------------------------------------------------------
 
@@ -167,8 +202,16 @@ class BrokerSettings(EventRouter):
         for kind, name in changed:
             # ZooKeeper has a topic's settings before the topic.
             for resource in view.ids_of(name)[-1:] if kind == "topic" else [f"{kind}:{name}"]:
-                self._committed.setdefault(resource, []).append(view.own_settings(kind, name))
+                self._committed.setdefault(resource, []).append(
+                    _Commit(view.own_settings(kind, name), event.index, event.end_offset)
+                )
+            self._changed_offset = event.end_offset
             self._answers.clear()
+        if event.role == "broker" and not self._header.zookeepers:
+            applied = self._applied.setdefault(event.node, [])
+            if not applied or applied[-1][1] < self._changed_offset:
+                applied.append((event.index, event.end_offset))
+                self._answers.clear()
 
     @handles()
     def _on_settings(self, event: ev.SettingsReceived) -> None:
@@ -196,6 +239,8 @@ class BrokerSettings(EventRouter):
     @handles()
     def _on_start(self, event: ev.NodeStarted) -> None:
         self._receipts.pop(event.node, None)
+        self._applied.pop(event.node, None)
+        self._starts[event.node] = event.index
         self._answers.clear()
 
 

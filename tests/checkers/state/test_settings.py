@@ -1,5 +1,6 @@
 """The values that a broker can hold follow from Kafka's precedence, and from what has reached it."""
 
+import pytest
 from partition_history import KEY, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.state.event_index import NOW
@@ -48,3 +49,20 @@ def test_a_history_without_receipts_allows_every_value() -> None:
     history = PartitionHistory(properties=STATIC, observations=["metadata-applied"])
     history.configures("topic:orders", {"retention.bytes": "4"}, reaching=())
     assert set(held(history)) == {1, 4}
+
+
+@pytest.mark.parametrize(
+    ("then", "expected"), [("nothing", {1, 3}), ("restart", {1}), ("earlier batch", {1, 3}), ("removal", {1})]
+)
+def test_a_removed_value_does_not_wait_for_a_receipt(then: str, expected: set[int]) -> None:
+    history = PartitionHistory(properties=STATIC)
+    history.configures("broker:1", {"log.retention.bytes": "3"}, reaching=())
+    set_until = history.offset
+    removal = {"resource_type": "broker", "resource_name": "1", "name": "log.retention.bytes", "value": None}
+    history.commit(("ConfigRecord", removal))
+    if then == "restart":
+        history.observe("node-started", 1, None, {}, incarnation=2)
+    elif then != "nothing":
+        end_offset = history.offset if then == "removal" else set_until
+        history.observe("metadata-applied", 1, None, {"end_offset": end_offset, "role": "broker"})
+    assert set(held(history)) == expected
