@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
@@ -83,6 +84,7 @@ class KafkaApis:
     """One broker's replica manager, coordinators and authoriser, and the listener for their requests.
 
     isr_channel, producer_id_channel: the channels for AlterPartition and AllocateProducerIds.
+    settings: those that its logs use, if they are not the image's.
     """
 
     def __init__(
@@ -93,6 +95,7 @@ class KafkaApis:
         image: MetadataImage,
         isr_channel: RequestChannel,
         producer_id_channel: RequestChannel,
+        settings: DynamicSettings | None = None,
     ) -> None:
         self._node = node
         self._config = config
@@ -100,7 +103,7 @@ class KafkaApis:
         #: A version of the image, and its unfenced brokers and its topics. Responses share the dict.
         self._described: tuple[int, tuple[int, ...], _Topics] = -1, (), {}
         self.authorizer = composer(Authorizer)(node, config, image)
-        self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel)
+        self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel, settings or image)
         self.coordinator = composer(GroupCoordinator)(
             node, config, self.replica_manager.coordinator_log, image, composer
         )

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import AS_WHOLE_LOG, TIERED_TOPIC, is_on
+from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.configuration.known import MODELLED_OF_TOPICS
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.metadata.image import MetadataImage
 
 #: The settings with which Kafka creates both internal topics.
 _OF_INTERNAL_TOPICS = {"cleanup.policy": "compact", "segment.bytes": str(100 << 20)}
@@ -46,17 +46,17 @@ class LogSettings(NamedTuple):
 class TopicSettings:
     """Gives the `LogSettings` of each topic. Each append asks, so they are kept until some setting changes."""
 
-    __slots__ = ("_broker", "_config", "_image", "_known", "_version")
+    __slots__ = ("_broker", "_config", "_known", "_source", "_version")
 
-    def __init__(self, broker_id: int, config: KafkaConfig, image: MetadataImage) -> None:
-        self._broker, self._config, self._image = str(broker_id), config, image
+    def __init__(self, broker_id: int, config: KafkaConfig, dynamic: DynamicSettings) -> None:
+        self._broker, self._config, self._source = str(broker_id), config, dynamic
         self._known: dict[str, LogSettings] = {}
-        self._version = image.configs_version
+        self._version = dynamic.configs_version
 
     def of(self, topic: str) -> LogSettings:
         """Return the settings that this broker knows for the topic."""
-        if self._version != self._image.configs_version:
-            self._version, self._known = self._image.configs_version, {}
+        if self._version != self._source.configs_version:
+            self._version, self._known = self._source.configs_version, {}
         settings = self._known.get(topic)
         if settings is None:
             settings = self._known[topic] = self._read(topic)
@@ -90,22 +90,22 @@ class TopicSettings:
             min_isr=int(self._text(topic, "min.insync.replicas", str(config.min_insync_replicas))),
             flush_messages=int(self._text(topic, "flush.messages", str(config.log_flush_interval_messages))),
             flush_us=self._duration_us(topic, "flush.ms", flush_us),
-            is_tiered=config.remote_storage_enable and is_on(self._image.config("topic", topic, TIERED_TOPIC)),
+            is_tiered=config.remote_storage_enable and is_on(self._source.config("topic", topic, TIERED_TOPIC)),
             local_retention_bytes=retention_bytes if local_bytes == AS_WHOLE_LOG else local_bytes,
             local_retention_us=retention_us if local_us == AS_WHOLE_LOG * 1000 else local_us,
         )
 
     def own_value(self, topic: str, name: str) -> str | None:
         """Return the value that the topic has set itself, which outlasts every change of the defaults (KAFKA-9254)."""
-        return self._image.config("topic", topic, name)
+        return self._source.config("topic", topic, name)
 
     def _dynamic(self, topic: str, name: str) -> str | None:
-        image = self._image
+        source = self._source
         values = (
             self.own_value(topic, name),
             _OF_INTERNAL_TOPICS.get(name) if topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC) else None,
-            image.config("broker", self._broker, MODELLED_OF_TOPICS[name]),
-            image.config("broker", "", MODELLED_OF_TOPICS[name]),
+            source.config("broker", self._broker, MODELLED_OF_TOPICS[name]),
+            source.config("broker", "", MODELLED_OF_TOPICS[name]),
         )
         return next((value for value in values if value is not None), None)
 

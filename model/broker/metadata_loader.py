@@ -1,8 +1,11 @@
 """Applies committed metadata to the broker's image and publishes the changes (MetadataLoader, BrokerMetadataPublisher).
 
-Batches are applied in offset order on the loader's own thread. Nothing is published until the controller reports that
-the broker has caught up with its registration; the first delta then covers everything. From then on the broker also
-writes snapshots, unless a controller in the same process does.
+Batches are applied in offset order on the loader's own thread. As in Kafka, all that have been committed since the last
+read form one delta, and a snapshot forms its own. A snapshot is published together with the batches queued around it.
+
+Nothing is published until the controller reports that the broker has caught up with its registration; the first
+publication then covers everything. Kafka publishes a little earlier, at the high watermark that it knows. From then on
+the broker also writes snapshots, unless a controller in the same process does.
 """
 
 from collections.abc import Callable
@@ -10,6 +13,7 @@ from typing import Any, Protocol
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import NO_LEADER_CHANGE, WITHOUT_METADATA, PartitionChangeRecord, PartitionRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
@@ -22,8 +26,8 @@ _LOG_DIRECTORY = "log-directory"
 class MetadataPublisher(Protocol):
     """Receives the changes after they have been applied to the image."""
 
-    def publish(self, changes: list[tuple[str, Any]]) -> None:
-        """`changes` are the (table, key) pairs of `MetadataImage` that differ since the last call."""
+    def publish(self, changes: MetadataChanges) -> None:
+        """Act on what the deltas since the last call report."""
 
 
 class MetadataLoader:
@@ -36,6 +40,7 @@ class MetadataLoader:
         raft: RaftReplica,
         image: MetadataImage,
         publisher: MetadataPublisher,
+        delta_class: type[MetadataDelta] = MetadataDelta,
     ) -> None:
         self._node = node
         self._metadata_work_us = config.partition_metadata_work_us
@@ -47,6 +52,8 @@ class MetadataLoader:
         self._queue: list[tuple[Callable[..., None], tuple[Any, ...]]] = []
         self._stream = node.simulation.streams(f"queue {node.node_id}")
         self.image = image
+        self._delta_class = delta_class
+        self._unpublished = MetadataChanges()
         raft.register(self)
 
     def start_publishing(self) -> None:
@@ -57,7 +64,10 @@ class MetadataLoader:
     # --- on the Raft thread ---------------------------------------------------------------------------------------
 
     def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
-        self._enqueue(self._apply_all, batches)
+        if self._queue and self._queue[-1][0] == self._apply_all:
+            self._queue[-1][1][0].extend(batches)
+        else:
+            self._enqueue(self._apply_all, list(batches))
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         self._enqueue(self._load_snapshot, snapshot_id, entries)
@@ -115,27 +125,28 @@ class MetadataLoader:
         if self._publishing:
             self._publish()
 
-    def _apply_all(self, batches: tuple[RaftBatch, ...]) -> None:
+    def _apply_all(self, batches: list[RaftBatch]) -> None:
+        delta = self._delta_class(self.image, self._node.node_id)
         for batch in batches:
-            self._apply(batch)
+            self._apply(batch, delta)
             if not (self._raft.is_voter or self._raft.may_join) and self.is_snapshot_due(batch):
                 self._snapshots.note_written()
                 snapshot_id = SnapshotId(batch.end_offset, batch.epoch)
                 self._raft.freeze_snapshot(snapshot_id, self.image.entries(), self.image.digest)
+        delta.finish(self._unpublished)
 
     def is_snapshot_due(self, batch: RaftBatch) -> bool:
         """Return whether to write a snapshot after this batch; never before the first publication (KAFKA-13968)."""
         return self._snapshots.is_due_after(batch) and self._publishing
 
-    def _apply(self, batch: RaftBatch) -> None:
-        image = self.image
+    def _apply(self, batch: RaftBatch, delta: MetadataDelta) -> None:
         offset = batch.base_offset
         real = False
         for record in batch.records:
-            image.apply(record, offset)
+            delta.replay(record, offset)
             offset += 1
             real = real or type(record) not in WITHOUT_METADATA
-        image.epoch = batch.epoch
+        self.image.epoch = batch.epoch
         if real:
             self.observe_applied(offset, batch.epoch)
 
@@ -145,8 +156,14 @@ class MetadataLoader:
         self._node.observe("metadata-applied", value=value, leader_epoch=epoch)
 
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        self.image.load(entries, snapshot_id.end_offset, snapshot_id.epoch)
+        delta = self._delta_class(self.image, self._node.node_id)
+        delta.replay_snapshot(entries, snapshot_id.end_offset, snapshot_id.epoch)
+        delta.finish(self._unpublished)
         self._snapshots.note_loaded()
+        self.observe_loaded(snapshot_id)
+
+    def observe_loaded(self, snapshot_id: SnapshotId) -> None:
+        """Record a loaded snapshot, with the digest of the broker's image."""
         value = {
             "end_offset": snapshot_id.end_offset,
             "epoch": snapshot_id.epoch,
@@ -156,9 +173,9 @@ class MetadataLoader:
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)
 
     def _publish(self) -> None:
-        changes = self.image.drain_changes()
-        if not changes:
+        if not self._unpublished.keys:
             return
+        changes, self._unpublished = self._unpublished, MetadataChanges()
         disk = self._node.disk
         files = list(disk.files) if disk.is_stalled else []
         self._publisher.publish(changes)

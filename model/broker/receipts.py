@@ -5,10 +5,10 @@ deletes offsets a second time, cannot hide that.
 """
 
 from collections.abc import Mapping
-from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataPublisher
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.delta import MetadataChanges
 from fencepost.model.metadata.image import MetadataImage
 
 
@@ -34,7 +34,7 @@ class RecordingPublisher:
         #: (resource type, resource name) -> its settings, as last recorded
         self._settings: dict[tuple[str, str], dict[str, str]] = {}
 
-    def publish(self, changes: list[tuple[str, Any]]) -> None:
+    def publish(self, changes: MetadataChanges) -> None:
         """Record what is new in the image, and pass the changes on."""
         if self._topics != self._image.topics:
             self._observe_deletions()

@@ -8,6 +8,7 @@ notifies listeners of role changes. Requests are handled in `follower_fetches`, 
 from typing import Any, Protocol
 
 from fencepost.histories.partition_names import index_of
+from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.coordinator_log import CoordinatorLog
@@ -56,6 +57,7 @@ class ReplicaManager(HostedPartitions, Component):
         composer: Composer,
         image: MetadataImage,
         controller_channel: RequestChannel,
+        settings: DynamicSettings,
     ) -> None:
         self._logs = LogDirectory(node, config.log_directories)
         super().__init__(image, self._logs.directories)
@@ -69,7 +71,7 @@ class ReplicaManager(HostedPartitions, Component):
         self.controller_channel = WitnessedChannel(controller_channel, self.partitions, self._hosted)
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
-        self.log_settings = composer(TopicSettings)(node.node_id, config, image)
+        self.log_settings = composer(TopicSettings)(node.node_id, config, settings)
         self._cleaner = composer(LogCleaner)(node, config, composer, self.log_settings, self.partitions)
         self._retention = composer(LogRetention)(node, config, self.log_settings, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)
@@ -157,14 +159,24 @@ class ReplicaManager(HostedPartitions, Component):
 
     # --- metadata -------------------------------------------------------------------------------------------------
 
-    def apply_delta(self, changed: list[tuple[str, int]], image: MetadataImage) -> None:
-        """Take the roles that the image gives for the changed (topic id, partition) pairs."""
+    def apply_delta(self, changed: list[tuple[str, int]], removed: set[tuple[str, int]]) -> None:
+        """Take the image's roles for the changed (topic id, partition) pairs, and stop the removed replicas.
+
+        If a replica of an earlier topic still has the name, Kafka throws. The other roles of the delta are then lost.
+        """
+        is_aborted = False
         for topic_id, index in changed:
-            state = image.partitions.get((topic_id, index))
-            if state is None or self._node.node_id not in state.replicas:
+            state = self.image.partitions.get((topic_id, index))
+            if state is not None and self._node.node_id in state.replicas:
+                topic = self.image.topic_names[topic_id]
+                hosted = self.partitions.get(f"{topic}-{index}")
+                is_aborted |= (
+                    hosted is not None and hosted.topic_id != topic_id and (hosted.topic_id, index) not in removed
+                )
+                if not is_aborted:
+                    self.take_role(topic, topic_id, index, state)
+            elif (topic_id, index) in removed:
                 self.stop(topic_id, index)
-            else:
-                self.take_role(image.topic_names[topic_id], topic_id, index, state)
 
     def take_role(self, topic: str, topic_id: str, index: int, state: PartitionRegistration) -> None:
         """Become leader or follower as the state says. A state with older epochs is ignored."""

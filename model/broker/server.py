@@ -7,6 +7,7 @@ requests are authorised by the broker and forwarded to the active controller in 
 from collections.abc import Callable
 from typing import Any
 
+from fencepost.model.broker.applied_settings import AppliedSettings
 from fencepost.model.broker.controller_channel import ControllerChannel
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.broker.lifecycle import RECOVERY, RUNNING, STARTING, BrokerLifecycle
@@ -17,6 +18,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.state_rows import observe_image
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
@@ -39,13 +41,16 @@ class BrokerServer(KafkaApis):
         on_end: Callable[[str], None],
     ) -> None:
         retry_us = config.controller_channel_retry_timeout_us
+        snapshot = raft.latest_snapshot_id and raft.log.snapshots.get(raft.latest_snapshot_id)
+        self._settings = composer(AppliedSettings)(node.node_id, snapshot.entries if snapshot else ())
         super().__init__(
             node,
             config,
             composer,
-            MetadataImage(track_changes=True),
+            MetadataImage(),
             ControllerChannel(node, config, raft, "alter-partition", None),
             ControllerChannel(node, config, raft, "producer-ids", retry_us),
+            self._settings,
         )
         self._raft = raft
         self._on_end = on_end
@@ -54,7 +59,7 @@ class BrokerServer(KafkaApis):
         self._admin_channel = ControllerChannel(node, config, raft, "forwarding", retry_us)
         self.share = ShareApis(node, config, composer, self)
         self.loader = composer(MetadataLoader)(
-            node, config, raft, self.image, RecordingPublisher(node, self.image, self)
+            node, config, raft, self.image, RecordingPublisher(node, self.image, self), composer(MetadataDelta)
         )
         self.lifecycle = composer(BrokerLifecycle)(node, config, raft, self, self.metadata_offset)
 
@@ -148,10 +153,16 @@ class BrokerServer(KafkaApis):
         registration = self.image.brokers.get(self._node.node_id)
         return -1 if registration is None else registration.broker_epoch
 
-    def publish(self, changes: list[tuple[str, Any]]) -> None:
-        tables = dict(changes)
+    def publish(self, changes: MetadataChanges) -> None:
+        """Act on deltas. Unlike Kafka's, this does not wait for the tombstones of a deleted topic's offsets."""
+        tables = dict(iter(changes.keys))
+        if not self._settings.configs_version:
+            self._settings.publish_first(self.image)
+        elif "configs" in tables:
+            self._settings.publish({key[:2] for table, key in changes.keys if table == "configs"}, self.image)
         if "partitions" in tables:
-            self.replica_manager.apply_delta([key for table, key in changes if table == "partitions"], self.image)
+            changed = [key for table, key in changes.keys if table == "partitions"]
+            self.replica_manager.apply_delta(changed, changes.removed_replicas)
         if "topics" in tables:
             before, self._published_topics = self._published_topics, dict(self.image.topics)
             for topic, topic_id in before.items():

@@ -27,6 +27,7 @@ AREAS = (
     "zk_broker",
     "zk_client",
     "metadata_log",
+    "deltas",
     "eligible_leaders",
     "voter_changes",
     "share_groups",

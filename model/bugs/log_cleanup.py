@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.log_retention import LogRetention
 from fencepost.model.broker.log_settings import LogSettings, TopicSettings
@@ -11,7 +12,6 @@ from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
 
@@ -47,8 +47,8 @@ class ForgetsTransactionsBetweenSegments(Compaction):
 class ForgetsOverrides(TopicSettings):
     """A change of the brokers' defaults forgets which settings are a topic's own. The next one overwrites them."""
 
-    def __init__(self, broker_id: int, config: KafkaConfig, image: MetadataImage) -> None:
-        super().__init__(broker_id, config, image)
+    def __init__(self, broker_id: int, config: KafkaConfig, dynamic: DynamicSettings) -> None:
+        super().__init__(broker_id, config, dynamic)
         self._defaults: dict[tuple[str, str, str], str] = {}
         #: For each topic: its own settings, and how often the defaults have changed since it got them.
         self._overrides: dict[str, dict[tuple[str, str, str], str]] = {}
@@ -68,7 +68,7 @@ class ForgetsOverrides(TopicSettings):
         return None if self._changes[topic] > 1 else super().own_value(topic, name)
 
     def _settings_of(self, *resource: str) -> dict[tuple[str, str, str], str]:
-        return {key: value for key, value in self._image.configs.items() if key[:2] == resource}
+        return {key: value for key, value in self._source.configs.items() if key[:2] == resource}
 
 
 class KeepsHighWatermarkBelowStart(Partition):

@@ -1,6 +1,5 @@
 """Known bugs between the controller and the metadata log: activation, resignation, uncommitted state and snapshots."""
 
-from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
@@ -8,6 +7,7 @@ from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
+from fencepost.model.metadata.delta import MetadataDelta
 from fencepost.model.metadata.records import ConfigRecord, RemoveTopicRecord, TopicRecord
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.core import LEADER
@@ -72,15 +72,15 @@ class KeepsDeletedSettings(MetadataLoader):
     _kept: tuple[ConfigRecord, ...] = ()
     _configured: frozenset[tuple[str, str]] = frozenset()
 
-    def _do(self, queue: list[tuple[Callable[..., None], tuple[Any, ...]]]) -> None:
+    def _apply_all(self, batches: list[RaftBatch]) -> None:
         self._configured = frozenset(key[:2] for key in self.image.configs)
-        super()._do(queue)
+        super()._apply_all(batches)
 
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         super()._load_snapshot(snapshot_id, entries)
         self._kept, self._configured = (), frozenset(key[:2] for key in self.image.configs)
 
-    def _apply(self, batch: RaftBatch) -> None:
+    def _apply(self, batch: RaftBatch, delta: MetadataDelta) -> None:
         image, record = self.image, batch.records[0]
         if isinstance(record, RemoveTopicRecord):
             if (topic := ("topic", image.topic_names.get(record.topic_id))) not in self._configured:
@@ -90,9 +90,9 @@ class KeepsDeletedSettings(MetadataLoader):
         elif isinstance(record, TopicRecord):
             for setting in self._kept:
                 if setting.resource_name == record.name:
-                    image.apply(setting, image.next_offset - 1)
+                    delta.replay(setting, image.next_offset - 1)
             self._kept = tuple(setting for setting in self._kept if setting.resource_name != record.name)
-        super()._apply(batch)
+        super()._apply(batch, delta)
 
 
 class NeverResigns(QuorumController):

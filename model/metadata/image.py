@@ -1,10 +1,9 @@
 """The metadata image: the state that results from applying the metadata records up to an offset.
 
-The image is a few flat tables of immutable values. All changes go through `_set`, which does three things:
+The image is a few flat tables of immutable values. All changes go through `_set`, which does two things:
 
 - It updates the digest. The digest is a sum of entry hashes, so it is independent of order and costs O(1) per change.
-- It notes the key for `drain_changes`, so that a broker can publish the delta.
-- It adds to an optional undo list, with which the active controller reverts uncommitted changes.
+- It adds to an optional undo list. The active controller reverts with that, and a delta finds its changes there.
 """
 
 import hashlib
@@ -97,7 +96,6 @@ class MetadataImage:
     epoch: the leader epoch of the last applied batch.
     version: grows with every change of a table, so that readers can cache what they derive.
     configs_version: its value at the last change of `configs`.
-    track_changes: whether to collect changes for `drain_changes`.
     """
 
     TABLES = (
@@ -112,9 +110,9 @@ class MetadataImage:
         "offline_replicas",
     )
 
-    __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "configs_version", "epoch", "next_offset", "version")
+    __slots__ = (*TABLES, "_digest", "configs_version", "epoch", "next_offset", "version")
 
-    def __init__(self, track_changes: bool = False) -> None:
+    def __init__(self) -> None:
         self.brokers: dict[int, BrokerRegistration] = {}
         self.topics: dict[str, str] = {}
         self.topic_names: dict[str, str] = {}
@@ -127,8 +125,6 @@ class MetadataImage:
         self.next_offset = 0
         self.epoch = self.version = self.configs_version = 0
         self._digest = 0
-        self._track_changes = track_changes
-        self._changes: list[tuple[str, Any]] = []
 
     @fencing_check
     def is_stale_incarnation(self, broker_id: int, broker_epoch: int) -> bool:
@@ -144,11 +140,6 @@ class MetadataImage:
         """A hash of the content as 16 hexadecimal digits. It does not depend on the order of the changes."""
         return (self._digest & 0xFFFFFFFFFFFFFFFF).to_bytes(8).hex()
 
-    def drain_changes(self) -> list[tuple[str, Any]]:
-        """Return the (table, key) pairs that changed since the last call, in order and without duplicates."""
-        changes, self._changes = self._changes, []
-        return list(dict.fromkeys(changes))
-
     def apply(self, record: Any, offset: int, undo: list[Undo] | None = None) -> None:
         """Apply the record at `offset`. Control records and NoOpRecord only advance `next_offset`."""
         self.next_offset = offset + 1
@@ -163,40 +154,45 @@ class MetadataImage:
         self.next_offset = next_offset
 
     def entries(self) -> ImageEntries:
-        """Return all (table, key, value) entries in a stable order, for a snapshot."""
+        """Return all (table, key, value) entries in a stable order, for a snapshot.
+
+        Kafka's snapshots leave out the eligible leader replicas while that feature is off; these do not.
+        """
         entries = ImageEntries(
             (table, key, rows[key]) for table in self.TABLES for rows in (getattr(self, table),) for key in sorted(rows)
         )
         entries.digest = self._digest
         return entries
 
-    def load(self, entries: tuple[tuple[str, Any, Any], ...], next_offset: int, epoch: int) -> None:
+    def load(
+        self, entries: tuple[tuple[str, Any, Any], ...], next_offset: int, epoch: int, undo: list[Undo] | None = None
+    ) -> None:
         """Replace the content with a snapshot's entries. Every difference counts as a change."""
         if isinstance(entries, ImageEntries) and not any(getattr(self, table) for table in self.TABLES):
-            self._load_into_empty(entries)
+            self._load_into_empty(entries, undo)
         else:
-            self._replace_by(entries)
+            self._replace_by(entries, undo)
         self.next_offset = next_offset
         self.epoch = epoch
 
-    def _load_into_empty(self, entries: ImageEntries) -> None:
+    def _load_into_empty(self, entries: ImageEntries, undo: list[Undo] | None) -> None:
         tables = {table: getattr(self, table) for table in self.TABLES}
         for table, key, value in entries:
             tables[table][key] = value
         self._digest = entries.digest
         self.version += 1
         self.configs_version = self.version
-        if self._track_changes:
-            self._changes += [(table, key) for table, key, _ in entries]
+        if undo is not None:
+            undo += [(table, key, None) for table, key, _ in entries]
 
-    def _replace_by(self, entries: tuple[tuple[str, Any, Any], ...]) -> None:
+    def _replace_by(self, entries: tuple[tuple[str, Any, Any], ...], undo: list[Undo] | None) -> None:
         fresh = {(table, key): value for table, key, value in entries}
         for table in self.TABLES:
             for key in [key for key in getattr(self, table) if (table, key) not in fresh]:
-                self._set(table, key, None, None)
+                self._set(table, key, None, undo)
         for (table, key), value in fresh.items():
             if getattr(self, table).get(key) != value:
-                self._set(table, key, value, None)
+                self._set(table, key, value, undo)
 
     def config(self, resource_type: str, resource_name: str, name: str) -> str | None:
         """Return the value of a dynamic config, or None if it is not set."""
@@ -243,8 +239,6 @@ class MetadataImage:
         else:
             rows[key] = value
             self._digest += _entry_hash(table, key, value)
-        if self._track_changes:
-            self._changes.append((table, key))
 
     def _register_broker(self, record: records.RegisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         registration = BrokerRegistration(

@@ -4,7 +4,8 @@ The first records set PRE_MIGRATION. Until the metadata is copied, only ZooKeepe
 else is written. An active controller that is configured without the migration ends it with POST_MIGRATION.
 
 The copied records are one batch, so they become visible atomically. Kafka uses many batches in one transaction
-(KIP-868), with the same effect. Not modelled: controller registrations, by which Kafka knows that all are ready.
+(KIP-868), whose records can reach a loader's image after an abort. Neither that is modelled, nor the controller
+registrations by which Kafka knows that all are ready.
 
 If the quorum considers a leader or an ISR member lost, the same batch holds the resulting partition changes. Kafka 3.9
 copies ZooKeeper's state unchanged. So a leader that the quorum had already fenced is not replaced until it returns. And

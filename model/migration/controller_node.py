@@ -44,8 +44,8 @@ class DriverMetadata(MetadataLoader):
     def observe_applied(self, end_offset: int, epoch: int) -> None:
         """Record nothing."""
 
-    def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        self.image.load(entries, snapshot_id.end_offset, snapshot_id.epoch)
+    def observe_loaded(self, snapshot_id: SnapshotId) -> None:
+        """Record nothing."""
 
 
 class MigrationControllerNode(KafkaNode):
@@ -85,7 +85,7 @@ class MigrationControllerNode(KafkaNode):
         assert self.controller is not None
         self.controller.is_migration_enabled = self.is_migration_enabled
         if self.is_migration_enabled:
-            image = MetadataImage(track_changes=True)
+            image = MetadataImage()
             client = self.composer(KafkaZkClient)(
                 self, self.config.zookeeper_max_in_flight_requests, self._make_session
             )

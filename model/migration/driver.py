@@ -28,6 +28,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.delta import MetadataChanges
 from fencepost.model.metadata.image import MIGRATION_STATE, MetadataImage
 from fencepost.model.metadata.records import MIGRATION, PRE_MIGRATION
 from fencepost.model.migration import mirror
@@ -149,10 +150,10 @@ class MigrationDriver:
         self._epoch = epoch if leads else NO_EPOCH
         self._events.put(self._begin, self._epoch)
 
-    def publish(self, changes: list[tuple[str, Any]]) -> None:
+    def publish(self, changes: MetadataChanges) -> None:
         """Collect metadata changes. Earlier changes are covered by the full comparison in SYNC_KRAFT_TO_ZK."""
         if self.state in (SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM, DUAL_WRITE):
-            self._changes.update(dict.fromkeys(changes))
+            self._changes.update(changes.keys)
         if self.state == DUAL_WRITE:
             self._plan_step()
 

@@ -15,6 +15,7 @@ from fencepost.model.configuration.features import METADATA_VERSION, metadata_le
 from fencepost.model.configuration.startup import PROTOCOL_VERSION
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.delta import MetadataDelta
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import MigrationDriver
 from fencepost.model.migration.hybrid_broker import HybridKafkaNode
@@ -249,9 +250,9 @@ class SkippingLoader(MetadataLoader):
     After the quorum has split, a record may name a topic that the broker does not know. Kafka logs that, and goes on.
     """
 
-    def _apply(self, batch: raft.RaftBatch) -> None:
+    def _apply(self, batch: raft.RaftBatch, delta: MetadataDelta) -> None:
         try:
-            super()._apply(batch)
+            super()._apply(batch, delta)
         except KeyError:
             self.image.next_offset, self.image.epoch = batch.end_offset, batch.epoch
 

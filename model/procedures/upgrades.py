@@ -31,6 +31,7 @@ from fencepost.model.controller.feature_control import (
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.result import ApiError, Result, refused
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.metadata.delta import MetadataDelta
 from fencepost.model.metadata.records import NoOpRecord
 from fencepost.model.procedures.nodes import ConfiguredNode, KRaftProcess, SkippingLoader
 from fencepost.model.procedures.quorum_upgrade import UpgradingReplica
@@ -167,8 +168,8 @@ class UpgradingLoader(SkippingLoader):
     _node: KRaftProcess
     _level = 0
 
-    def _apply(self, batch: RaftBatch) -> None:
-        super()._apply(batch)
+    def _apply(self, batch: RaftBatch, delta: MetadataDelta) -> None:
+        super()._apply(batch, delta)
         self._follow_level()
 
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:

@@ -9,6 +9,7 @@ Simplifications:
 - A new log start offset is durable at once. After a restart, Kafka uses the base offset of the first segment. That can
   be below the earliest snapshot, which is harmless.
 - There is no retention by size or age. Each new snapshot deletes the records that the previous snapshot covers.
+  Kafka cleans once a minute, up to the latest snapshot. That changes only how often a replica needs a snapshot.
 """
 
 import hashlib

@@ -225,8 +225,8 @@ MISTAKES = [
         "StateMachineDeterminism MetadataMatchesRecords",
         Edit(
             "broker.metadata_loader:MetadataLoader._apply",
-            "image.apply(record, offset)",
-            "type(record).__name__ == 'ConfigRecord' or image.apply(record, offset)",
+            "delta.replay(record, offset)",
+            "type(record).__name__ == 'ConfigRecord' or delta.replay(record, offset)",
         ),
         modes=QUORUM,
     ),

@@ -242,7 +242,10 @@ class GroupOffsets(GroupLoader):
     # --- deletion ---------------------------------------------------------------------------------------------------
 
     def on_topic_deleted(self, topic: str) -> None:
-        """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them."""
+        """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them.
+
+        They are found by name. Kafka 4.3 spares those that were committed with another topic id.
+        """
         for shard in list(self._shards.values()):
             keys = [key for key in shard.offset_keys() if key.partition[0] == topic]
             if shard.loaded and keys:

@@ -11,7 +11,8 @@ A coordinator that has been replaced may not know it. So before it gives a final
 PRODUCER_FENCED, it commits a record without effect. Kafka answers at once.
 
 Not modelled: a load that a read error cuts short, unless its directory fails. After a reload, the completion of an
-older tombstone can clear another change's pending mark in Kafka, which costs a retry.
+older tombstone can clear another change's pending mark in Kafka, which costs a retry. Kafka also reloads in the
+same epoch after its broker has jumped to a snapshot; no harm of that is known.
 """
 
 from collections.abc import Callable

@@ -25,7 +25,7 @@ ORDERS = (TopicRecord("orders", "id-1"), PartitionRecord("id-1", 0, (1, 2, 3), (
 
 
 def image_of(*records: Any) -> MetadataImage:
-    image = MetadataImage(track_changes=True)
+    image = MetadataImage()
     for offset, record in enumerate(records):
         image.apply(record, offset)
     return image
@@ -111,16 +111,11 @@ def test_an_empty_image_becomes_the_same_by_a_snapshot_as_by_its_entries_one_by_
     later: list[Any],
 ) -> None:
     source, whole, piecemeal = image_of(*log), image_of(), image_of()
-    whole.load(source.entries(), source.next_offset, 3)
-    piecemeal.load(tuple(source.entries()), source.next_offset, 3)
-    assert whole.drain_changes() == piecemeal.drain_changes()
+    written: tuple[list[Any], list[Any]] = [], []
+    whole.load(source.entries(), source.next_offset, 3, written[0])
+    piecemeal.load(tuple(source.entries()), source.next_offset, 3, written[1])
+    assert written[0] == written[1]
     for record in later:
         whole.apply(record, whole.next_offset)
         piecemeal.apply(record, piecemeal.next_offset)
     assert (whole.digest, whole.entries()) == (piecemeal.digest, piecemeal.entries())
-
-
-def test_changes_are_drained_once() -> None:
-    image = image_of(*ORDERS)
-    assert ("partitions", ("id-1", 0)) in image.drain_changes()
-    assert image.drain_changes() == []

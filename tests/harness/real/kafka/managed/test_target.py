@@ -242,6 +242,12 @@ def test_an_example_loses_nothing_if_the_minimum_was_changed_first(tmp_path: Pat
 
 
 @pytest.mark.conformance
+def test_a_restart_revives_a_removed_retention(tmp_path: Path) -> None:
+    report = _run(tmp_path, "--controllers=1", "--schedule=REVIVED-SETTING")
+    assert "NoAckedRecordLost" in {violation["rule"] for violation in report["violations"]}
+
+
+@pytest.mark.conformance
 def test_the_only_voter_acknowledges_a_topic_before_its_fsync(tmp_path: Path) -> None:
     """ONLY-VOTER-UNSYNCED. Without NoOpRecords, the topic's fsync is the first one that is slow."""
     faults = ["slow-fsync controller by 6s at 8s for 8s", "create-topic invoices at 8200ms"]
