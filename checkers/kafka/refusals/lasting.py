@@ -19,6 +19,7 @@ within 200 ms is no timeout.
 
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import islice
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Layer
@@ -29,9 +30,11 @@ from fencepost.checkers.kafka.recovery.services import has_own_rule
 from fencepost.checkers.kafka.refusals.exceptions import FACT_OF, RETRIED_JOINS, SILENCE, is_excepted, is_timeout
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
 
@@ -69,8 +72,7 @@ class LastingFailures:
         late_us = self._state.faults.late_us
         if late_us is None or invocation.time_us < late_us or has_own_rule(invocation):
             return []
-        key = invocation.group if isinstance(invocation, ev.Poll) else invocation.key
-        by_client = self._failures[Subject(invocation.f, key or "")]
+        by_client = self._failures[Subject(invocation.f, _key_of(invocation) or "")]
         return [by_client.setdefault(one, []) for one in (None, invocation.process % max(1, len(self._header.clients)))]
 
     def subjects(self) -> Iterator[tuple[Subject, list[FailedRequest]]]:
@@ -113,22 +115,23 @@ class LastingFailures:
         timeouts_us = (one.rebalance_timeout_us or 0 for one in timeline.all(ev.GroupRequest, key=group))
         return bool(absent) and failure.time_us - held[0].time_us <= max(timeouts_us) + self._deadlines.reaction_us
 
-    def _joining(self, group: str, client: int) -> list[ev.Observation]:
+    def _joining(self, group: str, client: int) -> list[Event]:
         """Return the event with which each classic member has begun to join.
 
-        Some members only record that their heartbeats cease, which they also do when they leave. So of those, only
-        that of the waiting client counts.
+        Some members record no states. Such a one joins with its first operation, and when its heartbeats cease. They
+        also cease when it leaves, so only that of the waiting client counts.
         """
-        timeline = self._state.timeline
+        timeline, clients = self._state.timeline, self._header.clients
         states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
-        with_states = {one.node for one in states}
-        heartbeats = {one.node: one for one in timeline.all(ev.GroupHeartbeats, key=group)}.values()
-        return [
-            *(one for one in states if one.state == "joining" and one.protocol == "classic"),
-            *(one for one in heartbeats if one.node == client and not one.sending and client not in with_states),
-        ]
+        joining: list[Event] = [one for one in states if one.state == "joining" and one.protocol == "classic"]
+        if not clients or any(one.node == client for one in states):
+            return joining
+        if (last := timeline.last(NOW, ev.GroupHeartbeats, node=client, key=group)) is not None:
+            return joining if last.sending else [*joining, last]
+        own = (one for one in timeline.all(ev.Subscribe, ev.Poll) if clients[one.process % len(clients)] == client)
+        return [*joining, *islice((one for one in own if _key_of(one) == group), 1)]
 
-    def _may_be_lost(self, join: ev.Observation, failure: ev.KafkaOperation) -> bool:
+    def _may_be_lost(self, join: Event, failure: ev.KafkaOperation) -> bool:
         """Whether a join began before the servers had recovered, and its client's timeout has not passed."""
         late_us = self._state.faults.late_us or 0
         return join.time_us < late_us and failure.time_us - late_us <= self._deadlines.join_us
@@ -172,3 +175,7 @@ class LastingFailures:
         if not request.logs:
             return [*client, *(claim.node for claim in self._state.timeline.all(ev.ControllerClaimed))]
         return [*client, *(state.leader for log in request.logs for state in request.states(log, -1) if state)]
+
+
+def _key_of(operation: ev.KafkaOperation) -> str | None:
+    return operation.group if isinstance(operation, ev.Poll) else operation.key

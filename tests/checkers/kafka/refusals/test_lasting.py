@@ -16,7 +16,10 @@ POLLER, OTHER = 1001, 1002
 @pytest.mark.parametrize(
     ("silent", "polls", "rules"), [(POLLER, 3, []), (OTHER, 3, ["NoLastingFailure"]), (POLLER, 8, ["NoLastingFailure"])]
 )
-def test_polls_may_time_out_while_their_own_join_is_lost(silent: int, polls: int, rules: list[str]) -> None:
+@pytest.mark.parametrize("is_first", [False, True])
+def test_polls_may_time_out_while_their_own_join_is_lost(
+    is_first: bool, silent: int, polls: int, rules: list[str]
+) -> None:
     history = WrittenHistory(
         clients=[POLLER, OTHER],
         observations=list(OBSERVATIONS),
@@ -28,7 +31,10 @@ def test_polls_may_time_out_while_their_own_join_is_lost(silent: int, polls: int
     history.applied(1, 2, "image", (0, *topic("__consumer_offsets", "id")), (1, *partition("id")))
     history.observe("coordinator-loaded", 11, {}, "__consumer_offsets-0", coordinator_epoch=0)
     history.now_us += SECOND
-    history.observe("group-heartbeats", silent, {"member": "m", "sending": False}, "g")
+    if is_first:
+        history.client(INVOKE, "subscribe", "g", {"topics": []}, process=100 + silent - POLLER)
+    else:
+        history.observe("group-heartbeats", silent, {"member": "m", "sending": False}, "g")
     history.fault("heal", {"quiet_us": 0, "outside": []})
     history.fault("recovered", None)
     history.now_us += SECOND // 2
