@@ -34,10 +34,13 @@ def is_read_committed(event: Event) -> bool:
     return isinstance(event, ev.Read | ev.Txn) and event.isolation_level == ev.READ_COMMITTED
 
 
-def weak_settings(header: Header, acks: int) -> list[str]:
-    """Return the settings, as `name=value`, with which a failover can lose a record that was written with `acks`."""
+def weak_settings(header: Header, acks: int, own: Mapping[str, str] | None = None) -> list[str]:
+    """Return the settings, as `name=value`, with which a failover can lose a record that was written with `acks`.
+
+    own: the topic's settings, besides those of all topics.
+    """
     if acks >= 0:
         return [f"acks={acks}"]
-    settings = {**header.properties, **header.topic_config}
+    settings = {**header.properties, **header.topic_config, **(own or {})}
     weak = {"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}
     return [f"{name}={value}" for name, value in weak.items() if str(settings.get(name, "")).lower() == value]

@@ -51,6 +51,16 @@ class LogStarts:
             sent.time_us < until_us and _removes(name, value, age_us) for name, value, until_us in self._settings
         )
 
+    def was_deleted(self, acknowledged: Event, offset: int) -> bool:
+        """Whether an acknowledged DeleteRecords, sent after that event, has asked to remove the record at an offset."""
+        return any(
+            isinstance(asked := request.asked, ev.DeleteRecords)
+            and request.is_acknowledged
+            and acknowledged.index < asked.index
+            and (asked.offset < 0 or offset < asked.offset)
+            for request in self._deletions
+        )
+
     def _all_settings(self) -> Iterator[tuple[str, str, int]]:
         """Yield each value that the partition can have had, and the time from which no broker had it any more."""
         timeline, life = self._timeline, self._life

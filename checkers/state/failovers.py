@@ -13,7 +13,9 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import NEVER, weak_settings
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 
 #: How long a former leader that stays in the ISR may go on acknowledging writes.
 _HANDOVER_US = 2_000_000
@@ -57,10 +59,25 @@ def setting_behind_loss(
         in_sync = (one for one in later if one.leader_epoch >= failover.after.leader_epoch and _is_in_sync(one))
         over_us = next((one.time_us + _HANDOVER_US for one in in_sync), NEVER)
         if sent_us < over_us and min(seen.index for seen in failover.before) < shown_by:
-            for setting in weak_settings(header, acks):
+            for setting in weak_settings(header, acks, _own_settings(timeline, partition, failover.after)):
                 if failover.exposed_settings[setting]:
                     return setting
     return None
+
+
+def _own_settings(timeline: Timeline, partition: str, until: ev.LeaderSeen) -> dict[str, str]:
+    """Return the settings that acknowledged requests have given the partition's topic before that event."""
+    settings: dict[str, str] = {}
+    for change in timeline.all(ev.CreateTopic, ev.AlterConfig, key=topic_of(partition)):
+        if change.type != OK or change.index > until.index:
+            continue
+        if isinstance(change, ev.CreateTopic):
+            settings = {name: str(value) for name, value in (change.configs or {}).items()}
+        elif change.value_ is None:
+            settings.pop(change.name, None)
+        else:
+            settings[change.name] = str(change.value_)
+    return settings
 
 
 def _is_in_sync(seen: ev.LeaderSeen) -> bool:

@@ -89,6 +89,7 @@ def find_losses(partition: Partition) -> Losses:
             for send in promised
             if send.promise is not None and send.promise.index < log.began and (log.is_internal or not send.is_hidden)
         ]
+        due = [send for send in due if send not in log.deleted]
         newest = max((batch.send.sent.index for batch in log.batches if batch.send is not None), default=-1)
         unchecked, unsure = Counter(), []
         for missing in _missing(due, log):

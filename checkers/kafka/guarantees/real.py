@@ -44,6 +44,8 @@ class RealReader(OperationReader):
         super().__init__(header, state)
         #: The sends to topics that have not been deleted since.
         self._lasting: set[Send] = set()
+        #: The sends that DeleteRecords has removed.
+        self._deleted: set[Send] = set()
         self._leaders: dict[str, list[ev.LeaderStart | ev.LeaderSeen]] = {}
 
     @handles()
@@ -75,7 +77,7 @@ class RealReader(OperationReader):
         partition.finals = [log for log in logs if log in last.values()]
         partition.log = logs[-1] if logs else None
         for log in partition.finals:
-            log.cut_off = self._cut_off(partition, life, log)
+            self._explain_start(partition, life, log)
         if not partition.is_deleted:
             self._lasting.update(partition.sends)
             self._check_completeness(partition)
@@ -108,12 +110,17 @@ class RealReader(OperationReader):
             finals,
         )
 
-    def _cut_off(self, partition: Partition, life: Life, log: Log) -> frozenset[Send]:
+    def _explain_start(self, partition: Partition, life: Life, log: Log) -> None:
         below = [send for send in partition.sends if send.offset is not None and send.offset < log.start_offset]
         if not below:
-            return frozenset()
+            return
         starts = LogStarts(self.header, self.state, partition.key, life)
-        return frozenset(send for send in below if not starts.may_have_removed(send.sent, send.offset or 0, log.event))
+        explained = [send for send in below if starts.may_have_removed(send.sent, send.offset or 0, log.event)]
+        log.cut_off = frozenset(below).difference(explained)
+        log.deleted = frozenset(
+            send for send in explained if send.promise and starts.was_deleted(send.promise, send.offset or 0)
+        )
+        self._deleted |= log.deleted
 
     def _check_completeness(self, partition: Partition) -> None:
         self._gap(len(self.unsent(partition.key)), f"read from {partition.key} that no client of this run sent there")
@@ -141,6 +148,8 @@ class RealReader(OperationReader):
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         if send not in self._lasting:
             return Absence(Count.NOT_READ, DELETED_TOPIC)
+        if send in self._deleted:
+            return Absence(Count.EXPIRED)
         return super().why_absent(key, send, read)
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:

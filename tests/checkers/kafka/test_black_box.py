@@ -57,6 +57,18 @@ def test_acks_1_counts_where_the_user_configured_it_and_is_named() -> None:
     assert history.broken()["NoAckedRecordLost"].startswith("The setting acks=1 permits this loss.")
 
 
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_a_topics_own_setting_is_named(value: str) -> None:
+    history = ClientHistory()
+    history.ask("alter-config", "orders", {"name": "unclean.leader.election.enable", "value": value}, {})
+    history.leads(1, 0)
+    history.produce("a", 0)
+    history.leads(2, 1)
+    history.produce("b", 0)
+    history.final("b")
+    assert history.broken()["NoAckedRecordLost"].startswith("The setting unclean") == (value == "true")
+
+
 @pytest.mark.parametrize(
     ("setting", "next_leader", "is_killed", "is_named"),
     [

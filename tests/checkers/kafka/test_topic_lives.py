@@ -180,7 +180,7 @@ def test_a_removed_setting_counts_until_the_brokers_have_applied_that(pauses: in
 
 @pytest.mark.parametrize(
     ("offset", "outcome", "expected"),
-    [(2, OK, "unknown"), (-1, INFO, "unknown"), (1, OK, "invalid"), (2, FAIL, "invalid")],
+    [(2, OK, "valid"), (-1, OK, "valid"), (-1, INFO, "unknown"), (1, OK, "invalid"), (2, FAIL, "invalid")],
 )
 def test_delete_records_explains_only_the_records_below_its_offset(offset: int, outcome: str, expected: str) -> None:
     history = ClientHistory(observations=OWN_CLUSTER)
