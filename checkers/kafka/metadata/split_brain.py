@@ -28,7 +28,7 @@ NO_SPLIT_BRAIN = Rule(
     "KIP-595",
     layer=Layer.CONSENSUS,
 )
-_DEMAND = "Two controllers commit, but there must be a single controller."
+_DEMAND = "With a single controller, an older epoch commits nothing new."
 
 
 class SplitBrain(BaseChecker):
