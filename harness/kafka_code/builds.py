@@ -7,6 +7,7 @@ from pathlib import Path
 from fencepost.harness.java.class_paths import class_path_in, entries_of, is_before, release_of
 from fencepost.harness.kafka_code.choice import Build, KafkaCode, is_version
 from fencepost.harness.kafka_code.class_files import build_of, class_path_of, classes_in
+from fencepost.harness.kafka_code.coverage.changes import check_exclusions
 from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.histories.errors import InputError
@@ -46,6 +47,8 @@ def load_code(
     other = None if baseline is None else _build(baseline, "--kafka-baseline", version)
     build = _build(code, "--kafka-code", other and (other.release or other))
     loaded = KafkaCode(build, _exact(version or _release_in(other or build)), other, tuple(excluded))
+    if other is not None:
+        check_exclusions([one for one in excluded if stored is None or one not in stored.excluded], build, other)
     _check_fit(loaded)
     return loaded
 

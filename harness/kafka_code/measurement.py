@@ -35,7 +35,8 @@ class Measurement:
         self.baseline = self._jvm(code.baseline, self._classes(is_removed=True)) if code.baseline else None
 
     def _classes(self, is_removed: bool) -> tuple[str, ...]:
-        return tuple(dict.fromkeys(one.place.class_name for one in self.changes if one.is_removed == is_removed))
+        changes = (one for one in self.changes if one.is_removed == is_removed)
+        return tuple(dict.fromkeys(name for one in changes for name in (one.place.class_name, *dict(one.readers))))
 
     def _jvm(self, build: Build, measured: tuple[str, ...], debug_port: int | None = None) -> MeasuredJvm:
         jvm = jvm_of(class_path_of(build), build.digest + build.stamp if build.entries else "", debug_port, measured)

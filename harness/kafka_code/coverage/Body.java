@@ -46,6 +46,10 @@ final class Body {
         return (method.access & ACC_SYNTHETIC) != 0 && method.name.startsWith("lambda$");
     }
 
+    boolean isInitialiser() {
+        return method.name.equals("<clinit>");
+    }
+
     int size() {
         return code.size();
     }

@@ -6,7 +6,7 @@ import fencepost.coverage.Alignment.Side;
 import java.io.*;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
-import java.util.stream.Collectors;
+import java.util.stream.*;
 import org.objectweb.asm.tree.*;
 
 /**
@@ -14,9 +14,24 @@ import org.objectweb.asm.tree.*;
  *
  * <p>It prints a row for each part of a line that has changed: the side, the class, the method in the source, the method
  * in a stack frame, the line, and the probes of which any one shows that it has run. With "-" it need not run.
+ * A changed initialiser has a further row for each field, with the probes of its readers, and then its name.
  */
 public final class Comparison {
-    private record Change(String method, Side side, Statements statements) { }
+    /** `isForMessage`: it is a lambda of a statement that only logs or throws. `checks` must run in any case. */
+    private record Change(String method, Side side, Statements statements, boolean isForMessage, BitSet checks) {
+        Change(String method, Side side, boolean isForMessage) {
+            this(method, side, new Statements(side.body, side.variables), isForMessage, new BitSet());
+        }
+
+        boolean onlyLogsOrThrows(int at) {
+            return isForMessage || statements.onlyLogsOrThrows(at);
+        }
+
+        /** A lambda that may throw can be a check, wherever its result goes. */
+        boolean createsForMessage(int at) {
+            return onlyLogsOrThrows(at) && !side.body.build.effects.mayThrow(side.body.code.get(at));
+        }
+    }
 
     private final List<Change> added = new ArrayList<>(), removed = new ArrayList<>();
 
@@ -44,46 +59,90 @@ public final class Comparison {
         List<Body> unpaired = new ArrayList<>(), left = new ArrayList<>(others);
         for (Body body : own) {
             Body same = others.stream().filter(one -> one.method == Build.method(one.type, body.method.name, body.method.desc)).findAny().orElse(null);
-            if (left.remove(same)) compare(body.method.name, body, same);
+            if (left.remove(same)) compare(body.method.name, body, same, false, false);
             else unpaired.add(body);
         }
         for (Body body : unpaired) { // It may have got other parameters.
             Body namesake = left.stream().filter(one -> one.method.name.equals(body.method.name)).findFirst().orElse(null);
             left.remove(namesake);
-            compare(body.method.name, body, namesake);
+            compare(body.method.name, body, namesake, false, false);
         }
-        left.forEach(body -> compare(body.method.name, null, body));
+        left.forEach(body -> compare(body.method.name, null, body, false, false));
     }
 
-    /** Either can be null. */
-    private void compare(String method, Body body, Body otherBody) {
+    /** Either body can be null. */
+    private void compare(String method, Body body, Body otherBody, boolean isForMessage, boolean wasForMessage) {
         boolean hasBoth = body != null && otherBody != null;
         if (hasBoth && body.method.desc.equals(otherBody.method.desc) && body.exactText().equals(otherBody.exactText())) return;
         Side own = body == null ? null : new Side(body), other = otherBody == null ? null : new Side(otherBody);
         if (hasBoth) Alignment.align(own, other);
+        Change now = own == null ? null : new Change(method, own, isForMessage);
+        Change before = other == null ? null : new Change(method, other, wasForMessage);
+        if (hasBoth) requireGuards(now, before);
         if (own != null) {
             // An overload that is new, or has another signature, takes calls that went elsewhere.
             if (hasBoth && !body.method.desc.equals(otherBody.method.desc)) own.changed.set(0);
-            added.add(new Change(method, own, new Statements(body, own.variables)));
-            body.lambdas.forEach((at, lambda) -> compare(method, lambda, own.partners[at] < 0 ? null : otherBody.lambdas.get(own.partners[at])));
+            added.add(now);
+            body.lambdas.forEach((at, lambda) -> {
+                int partner = own.partners[at];
+                compare(method, lambda, partner < 0 ? null : otherBody.lambdas.get(partner),
+                    now.createsForMessage(at), partner >= 0 && before.createsForMessage(partner));
+            });
         }
         if (other != null) {
-            removed.add(new Change(method, other, new Statements(otherBody, other.variables)));
+            removed.add(before);
             otherBody.lambdas.forEach((at, lambda) -> {
-                if (other.partners[at] < 0) compare(method, null, lambda);
+                if (other.partners[at] < 0) compare(method, null, lambda, false, before.createsForMessage(at));
             });
         }
     }
 
+    /** A changed jump must run if it skips a call with which the baseline did more than log, or which may throw. */
+    private static void requireGuards(Change now, Change before) {
+        Body body = now.side.body;
+        now.side.changed.stream().filter(at -> body.code.get(at) instanceof JumpInsnNode).forEach(jump -> {
+            if (IntStream.range(jump + 1, body.targets(jump).get("")).anyMatch(at -> {
+                int partner = now.side.partners[at];
+                return partner >= 0 && body.code.get(at) instanceof MethodInsnNode call
+                    && (!before.onlyLogsOrThrows(partner) || body.build.effects.mayThrow(call));
+            })) now.checks.set(jump);
+        });
+    }
+
     private void print(PrintWriter out) {
         // A throw that is gone is a check that is gone, unless the patch has moved it.
-        List<String> newThrows = new ArrayList<>();
-        for (Change change : added) {
-            throwsIn(change).forEach(at -> newThrows.add(change.statements.thrown(at)));
-            print(out, "patch", change, List.of());
-        }
+        Map<Change, List<Integer>> newThrows = new IdentityHashMap<>();
+        added.forEach(change -> newThrows.put(change, new ArrayList<>(throwsIn(change))));
         for (Change change : removed)
-            print(out, "baseline", change, throwsIn(change).stream().filter(at -> !newThrows.remove(change.statements.thrown(at))).toList());
+            for (int at : throwsIn(change))
+                if (!takeMoved(change, at, newThrows)) change.checks.set(at);
+        added.forEach(change -> print(out, "patch", change));
+        removed.forEach(change -> print(out, "baseline", change));
+    }
+
+    /** A check has moved if its condition has left too, and the same check is new in a method that takes its place. */
+    private boolean takeMoved(Change from, int at, Map<Change, List<Integer>> newThrows) {
+        int condition = from.statements.beforeThrow(at);
+        if (condition >= 0 && !from.side.changed.get(condition)) return false;
+        for (Change to : added) {
+            if (!takesPlace(to.method, from.method)) continue;
+            for (Integer other : newThrows.get(to))
+                if (to.statements.checkText(other).equals(from.statements.checkText(at))) return newThrows.get(to).remove(other);
+        }
+        return false;
+    }
+
+    /** It is the same method, or was extracted from it, or has it inlined, or is now called in its stead. */
+    private boolean takesPlace(String method, String old) {
+        Set<String> callers = changedCallers(added, method), oldCallers = changedCallers(removed, old);
+        callers.add(method);
+        oldCallers.add(old);
+        return !Collections.disjoint(callers, oldCallers);
+    }
+
+    private static Set<String> changedCallers(List<Change> changes, String method) {
+        return changes.stream().filter(one -> one.side.changed.stream().anyMatch(at -> one.side.body.code.get(at) instanceof MethodInsnNode call
+            && call.owner.equals(one.side.body.type.name) && call.name.equals(method))).map(Change::method).collect(Collectors.toCollection(HashSet::new));
     }
 
     private static List<Integer> throwsIn(Change change) {
@@ -91,29 +150,37 @@ public final class Comparison {
         return side.changed.stream().filter(at -> side.partners[at] < 0 && side.body.code.get(at).getOpcode() == ATHROW).boxed().toList();
     }
 
-    private static void print(PrintWriter out, String build, Change change, List<Integer> lostThrows) {
+    private static void print(PrintWriter out, String build, Change change) {
         Body body = change.side.body;
         if (change.side.changed.isEmpty()) return;
         var generated = new Generated(body);
         Map<AbstractInsnNode, BitSet> probes = body.build.probes(body.type).of(body.method);
         Map<Integer, List<BitSet>> parts = new TreeMap<>();
+        Map<String, Integer> fields = new TreeMap<>();
         for (int changed : change.side.changed.stream().toArray()) {
             List<BitSet> ofLine = parts.computeIfAbsent(body.lines.get(changed), line -> new ArrayList<>());
-            boolean isLost = lostThrows.contains(changed) && !generated.instructions.get(changed);
-            if (change.statements.onlyLogsOrThrows(changed) && !isLost) continue;
+            boolean isCheck = change.checks.get(changed) && !generated.instructions.get(changed);
+            if (change.onlyLogsOrThrows(changed) && !isCheck) continue;
             // The compiler's own code, such as that of a switch over strings, counts with the statement before it.
             int at = generated.instructions.previousClearBit(changed);
-            if (at < 0 || (at < changed && change.statements.onlyLogsOrThrows(at))) continue;
+            if (at < 0 || (at < changed && change.onlyLogsOrThrows(at))) continue;
+            if (body.isInitialiser())
+                Readers.fieldsSetBy(body, change.statements, at).forEach(field -> fields.putIfAbsent(field, body.lines.get(changed)));
             BitSet any = new BitSet();
             generated.copiesOf(body.code.get(at)).forEach(copy -> any.or(probes.get(copy)));
             if (ofLine.stream().anyMatch(part -> implies(part, any))) continue;
             ofLine.removeIf(part -> implies(any, part));
             ofLine.add(any);
         }
+        String method = String.join("\t", build, body.type.name, change.method, body.method.name);
         parts.forEach((line, ofLine) -> {
-            String place = String.join("\t", build, body.type.name, change.method, body.method.name, line.toString());
+            String place = method + "\t" + line;
             if (ofLine.isEmpty()) out.println(place + "\t-");
             for (BitSet part : ofLine) out.println(place + "\t" + part.stream().mapToObj(String::valueOf).collect(Collectors.joining(" ")));
+        });
+        fields.forEach((field, line) -> {
+            Set<String> reads = Readers.probesOf(body.build, body.type, field);
+            if (!reads.isEmpty()) out.println(String.join("\t", method, line.toString(), String.join(" ", reads), field));
         });
     }
 

@@ -3,54 +3,136 @@ package fencepost.coverage;
 import static org.objectweb.asm.Opcodes.*;
 
 import java.util.*;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.objectweb.asm.Handle;
 import org.objectweb.asm.Type;
 import org.objectweb.asm.tree.*;
 
-/** Tells whether an instruction changes an object. A method that the build has is read; any other goes by its name. */
+/**
+ * Tells whether code may change an object that it has not created itself, and whether it may throw on purpose.
+ *
+ * <p>A method that the build has is read. Any other has an effect, unless it is listed here as OWNER.NAME.
+ */
 final class Effects {
-    private static final Pattern CHANGING = Pattern.compile(
-        "(accept|add|cancel|clear|compareAnd|complete|compute|decrement|fill|getAnd|increment|merge|offer|poll|pop|push|put"
-            + "|remove|replace|retain|reverse|run|set|shuffle|sort|update|write)([A-Z].*|Set)?");
-    private static final Pattern TEXT_OR_LOG = Pattern.compile("java/lang/String.*|java/util/StringJoiner|org/slf4j/.*");
+    private static final String CONTAINER =
+        "(java/util/(\\w*(List|Set|Map|Collection|Queue|Deque)|StringJoiner)|java/lang/StringBuilder)";
+    private static final String THROWABLE = "java/[\\w/]+(Exception|Error|Throwable)";
+    private static final Pattern HARMLESS = Pattern.compile(String.join("|",
+        ".*\\.(toString|hashCode|equals|getClass|compareTo)",
+        "\\[.*\\.clone",
+        "org/slf4j/Logger\\..*",
+        "java/lang/(Boolean|Byte|Character|Double|Enum|Float|Integer|Long|Math|Number|Short)\\..*",
+        "java/lang/String\\.(?!getChars).*",
+        "java/lang/(Class\\.get(Simple)?Name|System\\.(currentTimeMillis|nanoTime|lineSeparator))",
+        THROWABLE + "\\.get(Message|Cause)",
+        "java/time/.*",
+        "java/util/(Comparator|Objects|Optional\\w*|UUID)\\..*",
+        "java/util/(Arrays\\.(asList|copyOf|deepToString|stream)|Collections\\.(empty|singleton|unmodifiable|max|min)\\w*)",
+        "java/util/(Iterator\\.hasNext|Map\\$Entry\\.get(Key|Value)|function/Function\\.identity)",
+        "java/util/concurrent/(TimeUnit\\.to\\w+|atomic/\\w+\\.get)",
+        "java/util/stream/(Collectors\\.(?!toCollection)\\w+|\\w*Stream\\.(of|range|rangeClosed))",
+        "(" + CONTAINER + "|java/lang/Iterable|java/util/concurrent/Concurrent\\w*Map|org/apache/kafka/timeline/TimelineHash(Map|Set))"
+            + "\\.(contains\\w*|copyOf|entrySet|first|forEach|get|getOrDefault|indexOf|isEmpty|iterator|keySet|last|length|of|peek"
+            + "|size|stream|values)",
+        "org/apache/kafka/common/(protocol/Errors\\.exception|utils/Time\\.(milliseconds|nanoseconds))"));
+    /** These change only the object on which they are called. */
+    private static final Pattern CHANGES_RECEIVER = Pattern.compile(String.join("|",
+        CONTAINER + "\\.(?!toArray|getChars).*",
+        "java/util/(Iterator\\.next|stream/\\w*Stream\\..*)",
+        "(java/lang/(Object|Record)|" + THROWABLE + ")\\.<init>"));
+    private static final Pattern CHECKING = Pattern.compile("java/util/(Objects\\.(requireNonNull|check\\w+)|Optional\\w*\\.(orElseThrow|get\\w*))");
+
+    /** A method, with whether each of its arguments is the caller's own. */
+    private record Call(MethodNode method, List<Boolean> own) { }
+
+    private record Callee(String owner, MethodNode method) { }
 
     private final Build build;
-    private final Map<MethodNode, Boolean> known = new HashMap<>();
+    private final Map<Call, Boolean> changing = new HashMap<>();
+    private final Map<MethodNode, Boolean> throwing = new HashMap<>();
+    private final Map<MethodNode, Origins> origins = new HashMap<>();
 
     Effects(Build build) {
         this.build = build;
     }
 
-    boolean has(AbstractInsnNode node) {
-        if (node instanceof MethodInsnNode call) return ofCall(call.owner, call.name, call.desc);
-        if (node instanceof InvokeDynamicInsnNode site && site.bsm.getOwner().endsWith("/LambdaMetafactory")) {
-            Handle target = (Handle) site.bsmArgs[1];
-            return ofCall(target.getOwner(), target.getName(), target.getDesc());
-        }
+    /** Returns whether an instruction may change an object other than those created from `first` to `last`. */
+    boolean has(Body body, int at, int first, int last) {
+        return has(body.code.get(at), operands(body, at, first, last));
+    }
+
+    /** Returns whether a call is on an object that is created from `first` to `last`. */
+    boolean isOnOwnObject(Body body, int at, int first, int last) {
+        return body.code.get(at) instanceof MethodInsnNode call && call.getOpcode() != INVOKESTATIC && operands(body, at, first, last).get(0);
+    }
+
+    /** Returns whether an instruction can reach a `throw`, or one of the JDK's checks. */
+    boolean mayThrow(AbstractInsnNode node) {
+        Handle target = target(node);
+        if (target == null) return node.getOpcode() == ATHROW;
+        Callee callee = callee(target);
+        if (callee.method == null || isListed(HARMLESS, target.getOwner(), target)) return isListed(CHECKING, callee.owner, target);
+        if (throwing.putIfAbsent(callee.method, true) == null) // Recursion counts.
+            throwing.put(callee.method, Arrays.stream(callee.method.instructions.toArray()).anyMatch(this::mayThrow));
+        return throwing.get(callee.method);
+    }
+
+    private List<Boolean> operands(Body body, int at, int first, int last) {
+        Predicate<AbstractInsnNode> isInside = node -> first <= body.position(node) && body.position(node) <= last;
+        return originsIn(body.type.name, body.method).ownOperands(body.code.get(at), isInside, List.of());
+    }
+
+    private Origins originsIn(String owner, MethodNode method) {
+        return origins.computeIfAbsent(method, unused -> new Origins(owner, method));
+    }
+
+    private boolean has(AbstractInsnNode node, List<Boolean> own) {
         int opcode = node.getOpcode();
-        // References are stored into arrays for variable arguments.
-        return opcode == PUTFIELD || opcode == PUTSTATIC || (opcode >= IASTORE && opcode <= SASTORE && opcode != AASTORE);
+        Handle target = target(node);
+        if (target == null) return opcode == PUTSTATIC || (Origins.isStore(node) && !own.get(0));
+        List<Boolean> arguments = new ArrayList<>(own);
+        if (target.getTag() == H_NEWINVOKESPECIAL) arguments.add(0, true);
+        Type[] types = Type.getArgumentTypes(target.getDesc());
+        int receivers = target.getTag() == H_INVOKESTATIC ? 0 : 1;
+        while (arguments.size() < receivers + types.length) arguments.add(false); // Whoever calls a lambda gives the rest.
+        Callee callee = callee(target);
+        boolean isHarmless = isListed(HARMLESS, target.getOwner(), target);
+        if (!isHarmless && callee.method != null) return ofBody(callee, arguments);
+        for (int index = 0; index < types.length; index++) // It may call a function, which was examined only if it was created here.
+            if (types[index].getDescriptor().matches("Ljava/(util/function/.*|lang/Runnable;)") && !arguments.get(receivers + index)) return true;
+        return !isHarmless && !isListed(HARMLESS, callee.owner, target)
+            && !(receivers == 1 && arguments.get(0) && isListed(CHANGES_RECEIVER, callee.owner, target));
     }
 
-    private boolean ofCall(String owner, String name, String descriptor) {
-        if (TEXT_OR_LOG.matcher(owner).matches() || name.equals("<init>") || name.equals("toString")) return false;
-        for (ClassNode type = build.type(owner); type != null; type = build.type(type.superName)) {
-            MethodNode method = Build.method(type, name, descriptor);
-            if (method != null && method.instructions.size() > 0) return ofBody(method);
+    private boolean ofBody(Callee callee, List<Boolean> arguments) {
+        var call = new Call(callee.method, arguments);
+        if (changing.putIfAbsent(call, true) == null) { // Recursion counts as an effect.
+            Origins values = originsIn(callee.owner, callee.method);
+            changing.put(call, Arrays.stream(callee.method.instructions.toArray())
+                .anyMatch(node -> has(node, values.ownOperands(node, origin -> true, arguments))));
         }
-        return CHANGING.matcher(name).matches() || Type.getReturnType(descriptor) == Type.VOID_TYPE;
+        return changing.get(call);
     }
 
-    private boolean ofBody(MethodNode method) {
-        if (known.putIfAbsent(method, true) == null) { // Recursion counts as an effect.
-            List<AbstractInsnNode> code = List.of(method.instructions.toArray());
-            // Without a field, and without a collection among its arguments, it can fill only a collection of its own.
-            boolean ownsCollections = code.stream().noneMatch(FieldInsnNode.class::isInstance)
-                && !method.desc.substring(0, method.desc.indexOf(')')).contains("L");
-            known.put(method, code.stream().anyMatch(node ->
-                !(ownsCollections && node instanceof MethodInsnNode call && call.owner.startsWith("java/util/")) && has(node)));
+    private static boolean isListed(Pattern list, String owner, Handle target) {
+        return list.matcher(owner + "." + target.getName()).matches();
+    }
+
+    /** Returns the method that an instruction calls or makes a lambda of, or null. */
+    private static Handle target(AbstractInsnNode node) {
+        if (node instanceof MethodInsnNode call)
+            return new Handle(call.getOpcode() == INVOKESTATIC ? H_INVOKESTATIC : H_INVOKEVIRTUAL, call.owner, call.name, call.desc, call.itf);
+        return Origins.isLambda(node) ? (Handle) ((InvokeDynamicInsnNode) node).bsmArgs[1] : null;
+    }
+
+    /** Without code in the build, the owner is the first superclass that the build lacks. */
+    private Callee callee(Handle target) {
+        String owner = target.getOwner();
+        for (ClassNode type; (type = build.type(owner)) != null; owner = type.superName) {
+            MethodNode method = Build.method(type, target.getName(), target.getDesc());
+            if (method != null) return new Callee(owner, method.instructions.size() > 0 ? method : null);
         }
-        return known.get(method);
+        return new Callee(owner, null);
     }
 }

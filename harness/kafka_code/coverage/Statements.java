@@ -8,12 +8,13 @@ import org.objectweb.asm.tree.*;
 
 /** Finds the statements of a method that only log or throw, and those that only serve them. */
 final class Statements {
-    private record Statement(int first, int last) {
+    record Statement(int first, int last) {
         IntStream all() { return IntStream.rangeClosed(first, last); }
     }
 
     private final Body body;
     private final Variables variables;
+    private final NavigableMap<Integer, Statement> byFirst = new TreeMap<>();
     private final BitSet logging = new BitSet(), throwing = new BitSet();
 
     Statements(Body body, Variables variables) {
@@ -22,7 +23,8 @@ final class Statements {
         // Backwards, because a condition or a message comes before the statement that it serves.
         for (int last = body.size() - 1, first = last; last >= 0; last = first - 1) {
             for (first = last; first > 0 && !variables.hasEmptyStack(first) && !isHandler(first); ) first--;
-            classify(new Statement(first, last));
+            byFirst.put(first, new Statement(first, last));
+            classify(byFirst.get(first));
         }
     }
 
@@ -30,15 +32,33 @@ final class Statements {
         return logging.get(at) || throwing.get(at);
     }
 
-    /** Returns the class of the exception that the instruction at a throwing statement's end creates, or "". */
-    String thrown(int at) {
-        return body.code.get(at - 1) instanceof MethodInsnNode call && call.name.equals("<init>") ? call.owner : "";
+    Statement around(int at) {
+        return byFirst.floorEntry(at).getValue();
+    }
+
+    boolean hasEffect(Statement statement) {
+        return statement.all().anyMatch(at -> body.build.effects.has(body, at, statement.first, statement.last));
+    }
+
+    /** Returns the instruction before a `throw` and its messages, which is usually the check's jump, or -1. */
+    int beforeThrow(int at) {
+        for (at = around(at).first - 1; at >= 0 && logging.get(at); ) at--;
+        return at;
+    }
+
+    /** Returns what stays the same when a check is moved: its kind of condition, its exception and its message. */
+    String checkText(int at) {
+        int before = beforeThrow(at);
+        return (before < 0 ? -1 : body.code.get(before).getOpcode()) + IntStream.rangeClosed(before + 1, at).mapToObj(body.code::get)
+            .map(node -> node instanceof TypeInsnNode type ? type.desc : node instanceof LdcInsnNode constant ? constant.cst
+                : node instanceof InvokeDynamicInsnNode site ? List.of(site.bsmArgs) : null)
+            .filter(Objects::nonNull).toList().toString();
     }
 
     private void classify(Statement statement) {
         int last = statement.last;
         AbstractInsnNode end = body.code.get(last);
-        if (statement.all().anyMatch(at -> hasEffect(at) || (at < last && changesVariable(at)))) return;
+        if (hasEffect(statement) || statement.all().anyMatch(at -> at < last && changesVariable(at))) return;
         if (end.getOpcode() == ATHROW || suppliesException(last)) {
             throwing.set(statement.first, last + 1);
         } else if (isOfLogger(end) || (end.getOpcode() == RETURN && isLoggingLambda(last))) {
@@ -46,10 +66,6 @@ final class Statements {
         } else if (Variables.isWrite(end) ? isOnlyForMessages(last) : end instanceof JumpInsnNode && changesNoPath(statement)) {
             logging.set(statement.first, last + 1);
         }
-    }
-
-    private boolean hasEffect(int at) {
-        return body.build.effects.has(body.code.get(at));
     }
 
     private boolean changesVariable(int at) {
@@ -88,14 +104,25 @@ final class Statements {
     private boolean changesNoPath(Statement jump) {
         int next = jump.last + 1, target = body.targets(jump.last).get("");
         AbstractInsnNode condition = body.code.get(Math.max(jump.last - 1, jump.first));
-        boolean isGuard = isOfLogger(condition) || (condition instanceof FieldInsnNode field && field.name.equals("$assertionsDisabled"));
-        if (isGuard && IntStream.range(next, target).allMatch(at -> staysWithin(at, next, target))) logging.set(next, Math.max(next, target));
+        boolean isAssertion = condition instanceof FieldInsnNode field && field.name.equals("$assertionsDisabled");
+        if ((isAssertion || isOfLogger(condition))
+            && IntStream.range(next, target).allMatch(at -> staysWithin(at, next, target) && (isAssertion || !mayBeCheck(at, next, target))))
+            logging.set(next, Math.max(next, target));
         return target >= next && afterLogging(next) == afterLogging(target);
+    }
+
+    /** Returns whether an instruction of a block throws, or ends a statement that can have no other purpose. */
+    private boolean mayBeCheck(int at, int first, int end) {
+        AbstractInsnNode node = body.code.get(at);
+        if (around(at).last != at || Variables.isWrite(node) || isOfLogger(node)) return false;
+        if (node.getOpcode() == POP || node.getOpcode() == POP2)
+            return !body.build.effects.isOnOwnObject(body, at - 1, first, end - 1) || body.build.effects.mayThrow(body.code.get(at - 1));
+        return !(node instanceof JumpInsnNode) && around(at).all().mapToObj(body.code::get).anyMatch(body.build.effects::mayThrow);
     }
 
     private boolean staysWithin(int at, int first, int end) {
         int opcode = body.code.get(at).getOpcode();
-        return !hasEffect(at) && (opcode < IRETURN || opcode > RETURN)
+        return !body.build.effects.has(body, at, first, end - 1) && (opcode < IRETURN || opcode > RETURN)
             && body.targets(at).values().stream().allMatch(to -> (first <= to && to < end) || afterLogging(to) == afterLogging(end))
             && (!changesVariable(at) || usesOf(at).allMatch(use -> first <= use && use < end));
     }

@@ -1,5 +1,6 @@
 """The lines in which a patch differs from its baseline, and those that --exclude-class names."""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -9,10 +10,11 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.plugin_claims import PART
 from fencepost.harness.kafka_code.choice import Build
-from fencepost.harness.kafka_code.class_files import different_files, jars_of
+from fencepost.harness.kafka_code.class_files import classes_of, different_files, jars_of
 from fencepost.harness.kafka_code.compilation import cached
 from fencepost.harness.kafka_code.coverage.hits import Hits, Place
 from fencepost.harness.kafka_code.coverage.tools import run_tool, tools_class_path
+from fencepost.histories.errors import InputError
 
 
 class Change(NamedTuple):
@@ -22,6 +24,7 @@ class Change(NamedTuple):
     method: the method in the source, which for a lambda is the one around it.
     is_removed: the code and its line are the baseline's.
     probes: a bit for each probe that shows that it has run. None if it only logs or throws.
+    readers: if it sets a static field, the classes that read it, with their probes. One of them must be passed.
     """
 
     name: str
@@ -29,6 +32,7 @@ class Change(NamedTuple):
     method: str
     is_removed: bool
     probes: int | None
+    readers: tuple[tuple[str, int], ...] = ()
 
     @property
     def outer_class(self) -> str:
@@ -37,20 +41,50 @@ class Change(NamedTuple):
 
     def has_run(self, hits: Hits) -> bool:
         """Return whether it has run, or need not."""
+        if self.readers:
+            return any(bits & hits.probes.get(name, 0) for name, bits in self.readers)
         passed = hits.probes.get(self.place.class_name, 0)
         return self.probes is None or bool(self.probes & passed) or self.place in hits.interrupted
 
     def is_excluded(self, patterns: Iterable[str]) -> bool:
         """Return whether a pattern matches its class, with or without the package, or is CLASS.METHOD for it."""
-        full = self.place.class_name.replace("/", ".")
-        simple = full.rpartition(".")[2]
-        classes = {name for one in (full, simple) for name in (one, one.replace("$", "."), one.partition("$")[0])}
+        classes = _spellings(self.place.class_name)
         for pattern in patterns:
             owner, _, method = pattern.rpartition(".")
             of_class = [pattern, owner] if fnmatchcase(self.method, method) else [pattern]
             if any(fnmatchcase(name, one) for name in classes for one in of_class):
                 return True
         return False
+
+
+def _spellings(class_name: str) -> set[str]:
+    full = class_name.replace("/", ".")
+    simple = full.rpartition(".")[2]
+    return {name for one in (full, simple) for name in (one, one.replace("$", "."), one.partition("$")[0])}
+
+
+def check_exclusions(patterns: Iterable[str], build: Build, baseline: Build) -> None:
+    """Raise InputError for a pattern that names nothing. It may name unchanged code, as in a gate for all patches."""
+    for pattern in patterns:
+        is_changed = any(change.is_excluded([pattern]) for change in changes_of(build, baseline))
+        if not (is_changed or _is_in(build, pattern) or _is_in(baseline, pattern)):
+            raise InputError(
+                f"--exclude-class {shlex.quote(pattern)}: matches no class or method of the patch or its baseline; "
+                "give CLASS or CLASS.METHOD, without a line number"
+            )
+
+
+def _is_in(build: Build, pattern: str) -> bool:
+    def matching(part: str) -> list[str]:
+        return [name for name in classes_of(build) if any(fnmatchcase(one, part) for one in _spellings(name))]
+
+    if matching(pattern):
+        return True
+    owner, _, method = pattern.rpartition(".")
+    if not (owners := matching(owner)):
+        return False
+    methods = run_tool("Methods", [jars_of(build), *owners], purpose=f"read {build.words}")
+    return any(fnmatchcase(one, method) for one in methods.splitlines())
 
 
 @lru_cache(maxsize=4)
@@ -71,13 +105,24 @@ def changes_of(build: Build, baseline: Build | None) -> Sequence[Change]:
 def _changes_in(rows: Iterable[str]) -> Iterator[Change]:
     changes, parts = [], Counter[str]()
     for row in rows:
-        side, class_name, method, frame_method, line, probes = row.split("\t")
-        bits = None if probes == "-" else sum(1 << int(probe) for probe in probes.split())
-        changes.append(Change("", Place(class_name, frame_method, int(line)), method, side == "baseline", bits))
+        side, class_name, method, frame_method, line, probes, *field = row.split("\t")
+        change = Change("", Place(class_name, frame_method, int(line)), method, side == "baseline", None)
+        if field:
+            change = change._replace(name=f" (a read of {field[0]})", probes=0, readers=_by_class(probes))
+        elif probes != "-":
+            change = change._replace(probes=sum(1 << int(probe) for probe in probes.split()))
+        changes.append(change)
     for change in sorted(changes, key=lambda one: (one.is_removed, one.outer_class, one.place.line)):
         place = change.place
         name = f"{place.class_name.rpartition('/')[2]}.{change.method}" + (f":{place.line}" if place.line else "")
         name += " of the baseline" if change.is_removed else ""
         if change.probes is not None:
             parts[name] += 1
-        yield change._replace(name=f"{name}{PART}{parts[name]}" if parts[name] > 1 else name)
+        yield change._replace(name=(f"{name}{PART}{parts[name]}" if parts[name] > 1 else name) + change.name)
+
+
+def _by_class(probes: str) -> tuple[tuple[str, int], ...]:
+    bits = Counter[str]()
+    for name, _, probe in (one.rpartition(":") for one in probes.split()):
+        bits[name] |= 1 << int(probe)
+    return tuple(bits.items())

@@ -8,7 +8,7 @@ from prerequisites import providing
 
 from fencepost.harness.java.distributions import java_command, javac_command
 from fencepost.harness.kafka_code.class_files import build_of
-from fencepost.harness.kafka_code.coverage.changes import Change, changes_of
+from fencepost.harness.kafka_code.coverage.changes import Change, changes_of, check_exclusions
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits, Place
 from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
 from fencepost.histories.errors import InputError
@@ -71,6 +71,34 @@ METHODS = {
     ],
     "newCheck": ["+!if (a > 0)", "+throw new IllegalStateException();", " return 0;"],
     "lostCheck": ["-!if (a > 0)", "-!throw new IllegalArgumentException();", " return 0;"],
+    "checkBecomesLog": [" if (a > 0)", '-!throw new Error("same");', '+log.info("same");', " return 0;"],
+    "sameCheckElsewhere": ["+!if (a > 0)", '+throw new Error("same");', " return 0;"],
+    "lostBesideSameCheck": ["-!if (a > 0)", '-!throw new Error("same");', " return 0;"],
+    "extractedCheck": ["-!if (a > 0)", '-throw new Error("moved");', "+!checkOfPatch(a);", " return 0;"],
+    "guardedCheck": ["+!if (log.isDebugEnabled())", " refuse(a);", " return 0;"],
+    "guardedResult": ["+!if (log.isDebugEnabled()) {", " int x = checked(a);", ' log.info("", x);', "+}", " return 0;"],
+    "unguardedCheck": ["-!if (log.isDebugEnabled())", " refuse(a);", " return 0;"],
+    "newGuardedCheck": ["+!if (log.isDebugEnabled())", "+!checked(a);", " return 0;"],
+    "guardedLog": ["+if (log.isDebugEnabled())", ' log.info("{}", list.size());', " return 0;"],
+    "logAdvances": [" var all = list.iterator();", '+!log.info("{}", all.next());', " return all.next();"],
+    "logCallsUnknown": ['+!log.info("{}", new java.util.Scanner(System.in).nextInt());', " return 0;"],
+    "logRemovesThroughIterator": [
+        *("+!if (log.isDebugEnabled())", "+!for (var all = list.iterator(); all.hasNext(); all.remove())"),
+        *('+!log.info("{}", all.next());', " return 0;"),
+    ],
+    "logLambda": ['+log.info("{}", list.stream().map(x ->', "+x + 1).toList());", " return 0;"],
+    "logLambdaWithEffect": ['+!log.info("{}", list.stream().map(x ->', "+!total++).toList());", " return 0;"],
+    "logLambdaWithCheck": ['+log.info("{}", list.stream().map(x ->', "+!checked(x)).toList());", " return 0;"],
+    "logFillsOwnList": [
+        *("+if (log.isDebugEnabled()) {", "+var own = new java.util.ArrayList<Integer>();"),
+        *("+for (int x : list) own.add(x);", "+list.forEach(x -> own.add(x));", '+log.info("", own);', "+}"),
+        " return 0;",
+    ],
+    "logFillsOuterList": [
+        *(" var own = new java.util.ArrayList<Integer>();", "+!if (log.isDebugEnabled())", "+!own.add(a);"),
+        " return own.size();",
+    ],
+    "logFillsAlias": ["+!if (log.isDebugEnabled()) {", "+!var own = list;", "+!own.add(a);", "+}", " return 0;"],
     "removedCall": [" if (a > 0) {", "-!total++;", " b++;", " }", " return b;"],
     # These are also run.
     "halfLine": ["-?return a > 0 ? 1 : 2;", "+!return a > 0 ? 1 : 3;"],
@@ -89,7 +117,11 @@ CLASS = """package org.apache.kafka;
 public class Sample {
     static int total;
     static org.slf4j.Logger log;
-    static final java.util.List<Integer> list = new java.util.ArrayList<>(%d);
+    static final java.util.List<Integer> list = new java.util.ArrayList<>(%(sign)d);
+    static final String UNREAD = "".repeat(%(sign)d), PART = "".repeat(%(sign)d), WHOLE = PART.trim();
+    static int whole() { return WHOLE.length(); }
+    static int checked(int a) { refuse(a); return a; }
+    %(helper)s
     static int next() { return total++; }
     static void refuse(int code) { throw new Error() { public Throwable fillInStackTrace() { return this; } }; }
     public static void main(String[] arguments) throws Exception {
@@ -101,12 +133,14 @@ OTHERS = {
     "Logger": "package org.slf4j; public interface Logger { void info(String s, Object... o); "
     "boolean isDebugEnabled(); }",
     "Kind": "package org.apache.kafka; enum Kind { ONE, TWO }",
+    "Reader": "package org.apache.kafka; class Reader { int read() { return Sample.UNREAD.length(); } }",
 }
 
 
 def compiled(folder, sign):
     """Return one side's build, and by method its lines that must run, and those that may have to."""
-    lines, marked = (CLASS % ord(sign)).splitlines(), {}
+    helper = 'static void checkOfPatch(int a) { if (a > 0) throw new Error("moved"); }' if sign == "+" else ""
+    lines, marked = (CLASS % {"sign": ord(sign), "helper": helper}).splitlines(), {}
     for name, body in METHODS.items():
         lines.append(f"static int {name}(int a, int b) {{")
         marked[name] = {"!": set(), "?": set()}
@@ -157,7 +191,22 @@ def test_the_agent_shows_which_changes_ran(builds):
         ("endsInException", min(marked["endsInException"]["!"])),
         ("inFinally", *marked["inFinally"]["!"]),
     }
-    assert [one.method for one in changes if one.has_run(accounts.with_initialisers(Hits()))] == ["<clinit>"]
+    assert {one.method for one in changes if one.has_run(accounts.with_initialisers(Hits()))} == {"<clinit>"}
+    reads = [one for one in changes_of(patch, baseline) if one.readers and not one.is_removed]
+    have_run = {one.name.partition("a read of ")[2]: one.has_run(accounts.with_initialisers(hits)) for one in reads}
+    assert have_run == {"list)": True, "UNREAD)": False, "PART)": False}
+
+
+@needs_java
+@pytest.mark.parametrize("pattern", ["NoSuchClass", "Sample.constant:12", "Sample.noSuchMethod", "Kind.constant", ""])
+def test_an_exclusion_that_names_nothing_is_refused(builds, pattern):
+    with pytest.raises(InputError, match=r"\A--exclude-class \S+: matches no class or method.*\Z"):
+        check_exclusions(["Sample.constant", pattern], builds[0][0], builds[1][0])
+
+
+@needs_java
+def test_an_exclusion_may_name_unchanged_code(builds):
+    check_exclusions(["Kind", "org.apache.*", "Reader.read"], builds[0][0], builds[1][0])
 
 
 @needs_java

@@ -15,6 +15,8 @@ from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.java.distributions import javac_command, kafka_artifacts, kafka_sources
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
+from fencepost.harness.kafka_code.class_files import build_of
+from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -63,11 +65,11 @@ def write_schedule(faults, seconds=5, topic=(), **others):
     Path("schedule.json").write_text(json.dumps(schedule))
 
 
-def build(*edits):
+def build(*edits, package="controller"):
     with providing("kafka"):
         jars, sources = kafka_artifacts("4.3.0"), kafka_sources("4.3.0") / "kafka-metadata-4.3.0-sources.jar"
     with zipfile.ZipFile(sources) as jar:
-        files = {name: jar.read(f"org/apache/kafka/controller/{name}.java").decode().split("\n") for name, *_ in edits}
+        files = {name: jar.read(f"org/apache/kafka/{package}/{name}.java").decode().split("\n") for name, *_ in edits}
     for name, line, pattern, replacement in edits:
         files[name][line - 1], found = re.subn(pattern, replacement, files[name][line - 1], count=1)
         assert found
@@ -100,8 +102,17 @@ def test_a_method_that_never_ran_is_named_until_it_is_excluded(fencepost):
     assert f"the patch changes {REPLICATION}.handleAssignReplicasToDirs:2366," in out
     assert fencepost("check", "store/kraft-1")[0] == 2
     assert fencepost(*RUN, f"--exclude-class={REPLICATION}.handleAssignReplicasToDirs")[0] == 0
+    code, out = fencepost(*RUN, f"--exclude-class={REPLICATION}.handleAssignReplicasToDirs:2366")
+    assert (code, "matches no class or method" in out) == (254, True)
     code, out = fencepost(*RUN, f"--exclude-class={REPLICATION}", f"--exclude-class={BUILDER}")
     assert (code, "has no changed code" in out) == (2, True)
+
+
+@needs_java
+def test_another_compilers_inner_class_is_no_change(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    build(("StandardAuthorizer", 1, "^", ""), package="metadata/authorizer")
+    assert not changes_of(build_of("classes", [tmp_path / "classes"], "4.3.0"), build_of("4.3.0", [], "4.3.0"))
 
 
 @needs_java
