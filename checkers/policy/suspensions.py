@@ -24,7 +24,7 @@ _STABILITY = ("NoNeedlessDisruption", "LeaderStability")
 _IN_TIME = (
     *("ControllerBoundedTime", "UnfencedBoundedTime", "LeaderBoundedTime", "IsrBoundedTime", "CoordinatorBoundedTime"),
     *("CommitBoundedTime", "StaleLeaderBoundedTime", "DualWriteBoundedTime", "AcceptedOperationEnds", "NoFalseRefusal"),
-    *("PreferredLeaderRestored", "NoLastingFailure", *_STABILITY),
+    *("PreferredLeaderRestored", "NoLastingFailure", "SettingsBoundedTime", *_STABILITY),
 )
 #: These compare the elections, logs and metadata of different nodes.
 _OF_ONE_LOG = (

@@ -10,10 +10,10 @@ change reaches it.
 Until a broker has received a level, it can hold a value that was committed there: for a topic, since its creation.
 So a broker that never asks for a topic's settings may not use the defaults in their place. A receipt may never come, so
 a value stops counting once it was replaced before the process started or, in KRaft, within what the broker has applied.
+In ZooKeeper mode, SettingsBoundedTime demands the receipt.
 """
 
 from collections.abc import Iterable, Mapping
-from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from fencepost.checkers.core.routing import EventRouter, handles
@@ -70,6 +70,13 @@ class _Commit(NamedTuple):
     end_offset: int = -1
 
 
+class _Applied(NamedTuple):
+    """A batch of metadata that a KRaft broker has applied: the index of that event, and its end."""
+
+    event: int = -1
+    end_offset: int = -1
+
+
 class BrokerSettings(EventRouter):
     """Tracks which values of each setting a broker can hold.
 
@@ -90,8 +97,8 @@ class BrokerSettings(EventRouter):
         self._committed: dict[str, list[_Commit]] = {}
         #: broker -> the index of its process's start
         self._starts: dict[int, int] = {}
-        #: KRaft broker -> (event index, end offset) of each batch with which its process has passed a change
-        self._applied: dict[int, list[tuple[int, int]]] = {}
+        #: KRaft broker -> its first batch, and each with which its process has passed a change
+        self._applied: dict[int, list[_Applied]] = {}
         self._changed_offset = -1
         #: In a procedure, each broker's own file.
         self._files: dict[int, ev.NodeConfigured] = {}
@@ -157,9 +164,7 @@ class BrokerSettings(EventRouter):
         # What the broker received before the creation was about an earlier topic of that name.
         receipts = self._receipts.get(broker, {}).get(f"topic:{topic_of(partition)}", ())
         own = [receipt for receipt in receipts if receipt.event > created]
-        values = _values(
-            self._still_possible(broker, self._committed.get(topic_id, []), since), own, setting.name, since
-        )
+        values = self._values(broker, self._committed.get(topic_id, []), own, setting.name, since)
         # An older history does not show when a deletion made a broker fall back to its default retention.
         return values if self.has_receipts or setting is MIN_ISR else [*values, None]
 
@@ -168,25 +173,40 @@ class BrokerSettings(EventRouter):
     ) -> list[str | None]:
         resource = f"{kind}:{owner}"
         receipts = self._receipts.get(broker, {}).get(resource, [])
-        committed = self._still_possible(broker, [_Commit({}), *self._committed.get(resource, ())], since)
-        return _values(committed, receipts, name, since)
+        values = self._values(broker, [_Commit({}), *self._committed.get(resource, ())], receipts, name, since)
+        # A ZooKeeper server that lags may not list the znode yet. SettingsBoundedTime limits that.
+        is_on_zookeeper = self._header.zookeepers and broker not in self._applied
+        return [*values, None] if is_on_zookeeper and not receipts and None not in values else values
 
-    def _still_possible(self, broker: int, commits: list[_Commit], since: int) -> list[_Version]:
-        """Return the committed versions that the broker can have held from that event on, even without a receipt."""
-        start = self._starts.get(broker, -1)
-        if len(commits) < 2 or not self.has_receipts or since < start:
-            return [commit.version for commit in commits]
-        applied = next((end for event, end in reversed(self._applied.get(broker, ())) if event <= since), -1)
-        return [
-            *(
-                commit.version
-                for commit, following in pairwise(commits)
-                # A ZooKeeper server that lags may not have the znode, and then there is nothing to receive.
-                if (following.event > start and following.end_offset > applied)
-                or (self._header.zookeepers and not commit.version)
-            ),
-            commits[-1].version,
-        ]
+    def _values(
+        self, broker: int, commits: list[_Commit], receipts: list[_Receipt], name: str, since: int
+    ) -> list[str | None]:
+        """Return the values of a setting that a broker can have held at one level, from the event `since` on.
+
+        A level is the topic, the broker, or the cluster's default. None means that the setting is not set there.
+        """
+        applied = next((one for one in reversed(self._applied.get(broker, ())) if one.event <= since), _Applied())
+        possible = self._not_replaced(broker, commits, applied, since) or [{}]
+        versions: list[_Version] = []
+        for receipt in reversed(receipts):
+            # The broker has applied a change since, for which no receipt has come.
+            if receipt.event < applied.event and receipt.versions[0] not in possible:
+                versions += possible
+                break
+            versions += receipt.versions
+            if receipt.event <= since:
+                break
+        else:
+            versions += possible
+        return list(dict.fromkeys(version.get(name) for version in versions))
+
+    def _not_replaced(self, broker: int, commits: list[_Commit], applied: _Applied, since: int) -> list[_Version]:
+        """Return the committed versions, from the last one that the broker must know at that event on."""
+        start, first = self._starts.get(broker, -1), 0
+        if self.has_receipts and since >= start:
+            known = (one.event < start or one.end_offset <= applied.end_offset for one in commits)
+            first = max((place for place, is_known in enumerate(known) if is_known), default=0)
+        return [commit.version for commit in commits[first:]]
 
     # --- events ---------------------------------------------------------------------------------------------------
 
@@ -199,18 +219,20 @@ class BrokerSettings(EventRouter):
                 changed["topic", fields["name"]] = None
             elif kind == "ConfigRecord":
                 changed[fields["resource_type"], fields["resource_name"]] = None
+        # In a migration, ZooKeeper's offsets cannot be compared with a broker's.
+        end_offset = NOW if event.node in self._header.zookeepers else event.end_offset
         for kind, name in changed:
             # ZooKeeper has a topic's settings before the topic.
             for resource in view.ids_of(name)[-1:] if kind == "topic" else [f"{kind}:{name}"]:
                 self._committed.setdefault(resource, []).append(
-                    _Commit(view.own_settings(kind, name), event.index, event.end_offset)
+                    _Commit(view.own_settings(kind, name), event.index, end_offset)
                 )
-            self._changed_offset = event.end_offset
+            self._changed_offset = self._changed_offset if end_offset == NOW else end_offset
             self._answers.clear()
-        if event.role == "broker" and not self._header.zookeepers:
+        if event.role == "broker":
             applied = self._applied.setdefault(event.node, [])
-            if not applied or applied[-1][1] < self._changed_offset:
-                applied.append((event.index, event.end_offset))
+            if not applied or applied[-1].end_offset < self._changed_offset:
+                applied.append(_Applied(event.index, event.end_offset))
                 self._answers.clear()
 
     @handles()
@@ -242,18 +264,3 @@ class BrokerSettings(EventRouter):
         self._applied.pop(event.node, None)
         self._starts[event.node] = event.index
         self._answers.clear()
-
-
-def _values(committed: list[_Version], receipts: list[_Receipt], name: str, since: int) -> list[str | None]:
-    """Return the values of a setting that a broker can have held at one level, from the event `since` on.
-
-    A level is the topic, the broker, or the cluster's default. None means that the setting is not set there.
-    """
-    versions: list[_Version] = []
-    for receipt in reversed(receipts):
-        versions += receipt.versions
-        if receipt.event <= since:
-            break
-    else:
-        versions += committed or [{}]
-    return list(dict.fromkeys(version.get(name) for version in versions))

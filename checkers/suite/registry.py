@@ -76,6 +76,7 @@ from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
 from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, PreferredLeaders
+from fencepost.checkers.kafka.recovery.settings_arrival import SettingsArrival
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
@@ -215,6 +216,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Liveness,
     ZkLiveness,
     UnfinishedWork,
+    SettingsArrival,
     LaggingFollowers,
     PreferredLeaders,
     ZkRegistration,

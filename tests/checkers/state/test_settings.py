@@ -54,9 +54,10 @@ def test_a_history_without_receipts_allows_every_value() -> None:
 @pytest.mark.parametrize(
     ("then", "expected"), [("nothing", {1, 3}), ("restart", {1}), ("earlier batch", {1, 3}), ("removal", {1})]
 )
-def test_a_removed_value_does_not_wait_for_a_receipt(then: str, expected: set[int]) -> None:
+@pytest.mark.parametrize("has_receipt", [False, True])
+def test_a_removed_value_does_not_wait_for_a_receipt(has_receipt: bool, then: str, expected: set[int]) -> None:
     history = PartitionHistory(properties=STATIC)
-    history.configures("broker:1", {"log.retention.bytes": "3"}, reaching=())
+    history.configures("broker:1", {"log.retention.bytes": "3"}, reaching=(1,) * has_receipt)
     set_until = history.offset
     removal = {"resource_type": "broker", "resource_name": "1", "name": "log.retention.bytes", "value": None}
     history.commit(("ConfigRecord", removal))
@@ -65,4 +66,4 @@ def test_a_removed_value_does_not_wait_for_a_receipt(then: str, expected: set[in
     elif then != "nothing":
         end_offset = history.offset if then == "removal" else set_until
         history.observe("metadata-applied", 1, None, {"end_offset": end_offset, "role": "broker"})
-    assert set(held(history)) == expected
+    assert set(held(history)) == ({3} if has_receipt and 3 in expected else expected)
