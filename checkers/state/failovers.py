@@ -73,9 +73,9 @@ def _own_settings(timeline: Timeline, partition: str, until: ev.LeaderSeen) -> d
             continue
         if isinstance(change, ev.CreateTopic):
             settings = {name: str(value) for name, value in (change.configs or {}).items()}
-        elif change.value_ is None:
+        elif isinstance(change, ev.AlterConfig) and change.value_ is None:
             settings.pop(change.name, None)
-        else:
+        elif isinstance(change, ev.AlterConfig):
             settings[change.name] = str(change.value_)
     return settings
 
