@@ -3,7 +3,7 @@
 This happens in the listener, outside the coordinators. So a coordinator that misreads a request cannot hide that.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -44,14 +44,17 @@ class ReplyWrapper(Reply):
 
 
 class _RecordedReply(ReplyWrapper):
-    __slots__ = ("_f", "_key", "_node", "_number", "on_answer")
+    __slots__ = ("_f", "_key", "_node", "_number", "on_answer", "topics")
 
     def __init__(self, inner: Reply, node: Node, f: str, key: str, number: int) -> None:
         self._inner, self._node, self._f, self._key, self._number = inner, node, f, key, number
         self.on_answer: OnAnswer | None = None
+        #: Those of a commit. If the broker refuses each of them, the coordinator has not seen the request.
+        self.topics: Sequence[str] = ()
 
     def send(self, response: Any) -> None:
-        if self.on_answer is not None:
+        is_refused = self.topics and all(topic in response.refused for topic in self.topics)
+        if self.on_answer is not None and not is_refused:
             self.on_answer(response.error)
         value = {"request": self._number}
         if response.error is None and (fields := _RESPONSES.get(type(response))) is not None:
@@ -86,6 +89,8 @@ class RequestRecorder:
         recorded = _RecordedReply(reply, self._node, "group-response", request.group, self._count)
         shard, _ = self._groups.loaded_shard_of(request.group)
         recorded.on_answer = watch_former_member(self._node, shard, request, reply.peer)
+        if recorded.on_answer and isinstance(request, group.OffsetCommitRequest):
+            recorded.topics = [partition[0] for partition, _, _ in request.offsets]
         handler(request, recorded)
 
     def _for_id(self, handler: Handler, request: Any, reply: Reply) -> None:
