@@ -18,14 +18,15 @@ from fencepost.histories.text.plurals import count
 
 #: What --kafka-coverage reports on, besides the changed classes.
 REPORTED_PACKAGES = tuple(f"org/apache/kafka/{name}/" for name in ("controller", "image", "metadata", "timeline"))
-_DATA = "jacoco.exec"
+#: Marks a folder as ours. Build tools write a jacoco.exec too.
+_MARK = ".fencepost-coverage"
 
 
 def check_folder(folder: Path) -> None:
     """Raise InputError unless a report can be written there without replacing other files."""
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        is_foreign = any(folder.iterdir()) and not (folder / _DATA).exists()
+        is_foreign = any(folder.iterdir()) and not (folder / _MARK).exists()
     except OSError as error:
         raise InputError(f"--kafka-coverage {folder}: {error.strerror}; give a folder that can be written") from None
     if is_foreign or not os.access(folder, os.W_OK):
@@ -38,6 +39,7 @@ def write_report(code: KafkaCode, hits: Hits, folder: Path) -> str:
     names = sorted(name for name in classes_of(code.build) if name.startswith(REPORTED_PACKAGES) or name in changed)
     probes = hits.to_data()
     rows = [jars_of(code.build), *(f"{name}\t{probes.get(name, '')}" for name in names)]
+    (folder / _MARK).touch()
     with tempfile.TemporaryDirectory() as sources:
         missing = _gather_sources(code, names, Path(sources))
         run_tool("Report", rows, str(folder), code.build.words, sources, purpose=f"write the coverage into {folder}")

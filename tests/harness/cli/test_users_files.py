@@ -9,6 +9,8 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.cli.entry import cli
+from fencepost.harness.kafka_code.coverage.report import check_folder
+from fencepost.histories.errors import InputError
 
 RUN = Path(__file__).parents[2] / "compatibility" / "format_1" / "kraft-1"
 #: Paths that are only read.
@@ -32,8 +34,8 @@ INPUTS = {
     "--zookeeper-home",
     "--plugin",
 }
-#: Directories that are written only by `RunWriter` and `store_summary`.
-STORES = {"--store"}
+#: Directories that are written only by `RunWriter` and `store_summary`, or after `check_folder`.
+STORES = {"--store", "--kafka-coverage"}
 #: Files that are written. The tests below try each of them in every command that has it.
 OUTPUTS = {"--junit", "--output", "--report", "--plot", "--log"}
 #: Command lines, which must run through `ShellCommand`.
@@ -106,6 +108,13 @@ WRITTEN = [(name, parameter.opts[0]) for name, parameter in parameters(cli) if p
 def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capsys)
+
+
+def test_coverage_does_not_go_into_a_build_tools_folder(tmp_path: Path) -> None:
+    check_folder(tmp_path)
+    (tmp_path / "jacoco.exec").write_bytes(b"of Maven")
+    with pytest.raises(InputError, match="has other files"):
+        check_folder(tmp_path)
 
 
 def test_every_option_with_a_path_or_a_command_is_listed() -> None:
