@@ -19,6 +19,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, WIPED_DISK, Cause
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -50,6 +51,9 @@ class SplitBrain(BaseChecker):
         self._late: dict[tuple[int, int], tuple[ev.RaftAppend, ev.RaftHighWatermark]] = {}
         #: controller epoch -> its first and its last write in ZooKeeper's order
         self._writes: dict[int, tuple[ev.MetadataWrite, ev.MetadataWrite]] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.MetadataWrite) and event.base_offset >= 0
 
     # --- the quorum -------------------------------------------------------------------------------------------------
 
