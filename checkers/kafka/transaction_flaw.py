@@ -185,7 +185,7 @@ def _late_appends(
         key = marker.partition.key
         states = [state for state in logs.states[transactional_id] if state.event.index < marker.event.index]
         decided = max((state.event.index for state in states if PREPARED.get(state.name) == marker.verdict), default=0)
-        # The marker of a later coordinator was not on its way at the completion: a load has sent it anew.
+        # The marker of a later coordinator was not on its way at the completion: a load has sent it again.
         if decided and any(
             state.name in COMPLETED
             and decided < state.event.index < records[0].event.index

@@ -59,7 +59,7 @@ class MetadataLog:
         latest = self.snapshots.latest_id
         if latest is not None and self._is_behind(latest):
             self.start_at_snapshot(latest)
-        self.load_voters()
+        self._load_voters()
 
     @property
     def start_offset(self) -> int:
@@ -192,7 +192,7 @@ class MetadataLog:
         self._epochs.clear()
         self._starts.clear()
         if self.voters.next_offset < self.start_offset:
-            self.load_voters()
+            self._load_voters()
         if self.witness is not None:
             self.witness.record_start()
             if old_end_offset > self.end_offset:
@@ -239,7 +239,7 @@ class MetadataLog:
                 self._starts.append(offset)
             offset = batch.end_offset
 
-    def load_voters(self) -> None:
+    def _load_voters(self) -> None:
         """Rebuild the voter history from the latest snapshot and the log after it."""
         latest = self.snapshots.latest_id
         snapshot = None if latest is None else self.snapshots.get(latest)

@@ -65,6 +65,8 @@ class VoterHistory:
 
     latest: the last of them, or None.
     next_offset: where the reading continues. Batches that end before it are taken as read.
+
+    Kafka only logs a set whose majorities need not overlap the last one's. Here that is fatal, unless one was skipped.
     """
 
     __slots__ = ("_entries", "_has_gap", "latest", "next_offset")

@@ -2,7 +2,7 @@
 
 *AcksAllNeedsMinIsr.* Example: the ISR of orders-0 has shrunk to {1}, and min.insync.replicas is 2. Broker 1
 acknowledges "p1-7", which no other replica has. A coordinator may append its own record meanwhile, as the group and
-share coordinators do from Kafka 4.0 on.
+share coordinators do from Kafka 4.0 on. That is forbidden only in ZooKeeper mode, which has no such release.
 
 *HighWatermarkNeedsMinIsr.* Example: with the ISR {1}, the high watermark passes "p1-7", which was written with acks=1.
 A consumer reads the record, and then broker 1 loses it in a power loss.
@@ -16,11 +16,12 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
+from fencepost.checkers.core.rule import MECHANISM, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ACKS_ALL
@@ -59,6 +60,7 @@ class MinIsr(BaseChecker):
         super().__init__(header, state)
         #: The records that clients sent with acks=all.
         self._sent: set[str] = set()
+        self._has_classic_coordinator = header.mode == ZK and not header.is_migration
 
     @handles(INVOKE)
     def _on_produce(self, event: ev.Produce) -> None:
@@ -69,7 +71,8 @@ class MinIsr(BaseChecker):
     def _on_append(self, event: ev.LogAppend) -> None:
         if event.role == "leader":
             first = event.records[0]
-            if first in self._sent and self._is_too_small(event):
+            is_classic_write = self._has_classic_coordinator and event.key.startswith(f"{OFFSETS_TOPIC}-")
+            if (first in self._sent or is_classic_write) and self._is_too_small(event):
                 self._report(ACKS, f"appended the acks=all write {first}", event)
 
     @handles()

@@ -88,3 +88,13 @@ def test_to_acknowledge_that_commit_is_a_violation(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(Partition, "wait_for_commit", answer_at_once)
     result = run(outage("4.4.0"))
     assert "AcksAllNeedsMinIsr" in {one.rule for checker in result.results for one in checker.violations}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("refuses", [True, False])
+def test_on_zookeeper_even_the_append_is_a_violation(monkeypatch: pytest.MonkeyPatch, refuses: bool) -> None:
+    monkeypatch.setattr(ClassicGroupCoordinator, "needs_min_isr_to_append", lambda _: refuses)
+    data = _OUTAGE | {"mode": "zk", "shape": {"brokers": 3, "clients": 3}}
+    result = run(replace(reproduction_from_data(data, "KAFKA-4682", "the outage").run, bugs=()))
+    rules = {one.rule for checker in result.results for one in checker.violations}
+    assert rules == (set() if refuses else {"AcksAllNeedsMinIsr"})
