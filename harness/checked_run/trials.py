@@ -12,7 +12,7 @@ from typing import NamedTuple, Self
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.variants import as_extra_run, timings_of
-from fencepost.harness.kafka_code.flaw_tracing import Act
+from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.analysis.baseline.measures import measured
 from fencepost.harness.results.runs.result import RunResult, trials_of
 from fencepost.harness.results.runs.trial import Answer, Trial

@@ -308,8 +308,14 @@ KAFKA_CODE = (
     Option(
         "--kafka-code",
         Text("VERSION|PATH"),
-        "Let Kafka's own classes make the KRaft controller's decisions: those of a release, a distribution, a built "
+        "Let Kafka's own classes decide in place of the model: those of a release, a distribution, a built "
         "source tree, or a jar or folder that goes before the baseline's. Needs a JDK.",
+    ),
+    Option(
+        "--kafka-parts",
+        Text("PARTS"),
+        "What --kafka-code replaces: all, or some of controller.",
+        "the controller, and each part that a patch changes",
     ),
     Option("--kafka-baseline", Text("VERSION|PATH"), "The build without your patch.", "the run's Kafka version"),
     Option(

@@ -1,86 +1,85 @@
-package org.apache.kafka.controller; // The classes that decide are visible only in their package.
+package fencepost.bridge;
 
-import com.fasterxml.jackson.annotation.JsonAutoDetect.Visibility;
-import com.fasterxml.jackson.annotation.JsonCreator;
-import com.fasterxml.jackson.annotation.JsonIgnoreProperties;
-import com.fasterxml.jackson.annotation.JsonValue;
-import com.fasterxml.jackson.annotation.PropertyAccessor;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.*;
-import java.lang.reflect.*;
+import java.lang.reflect.InvocationTargetException;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
-import org.apache.kafka.common.Uuid;
-import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 
 /**
- * Fencepost's bridge to Kafka's controller classes. It answers each line of JSON with one line, and ends with its input.
+ * Fencepost's bridge to Kafka's classes. It answers each line of JSON with one line, and ends with its input.
  *
- * <p>A line has a controller's number, the commands that it must follow first, a question, and the controllers to drop.
- * Commands and questions are [name, simulated microseconds, arguments]. A line with `collect` asks which code has run.
+ * <p>A line has an object's number and class, the input for it, and the objects to drop. A line with `collect` asks
+ * which code has run. A line with `reply` continues the object that has called {@link #askBack}.
  */
 public final class Bridge {
-    abstract static class UuidAsText {
-        @JsonCreator static Uuid fromString(String text) { return null; }
-        @JsonValue @Override public abstract String toString();
-    }
+    public static final ObjectMapper JSON = new ObjectMapper();
 
-    @JsonIgnoreProperties({"features", "endPoints"})
-    abstract static class WithoutCollections { }
-
-    static final ObjectMapper JSON = new ObjectMapper()
-        .addMixIn(Uuid.class, UuidAsText.class)
-        .addMixIn(RegisterBrokerRecord.class, WithoutCollections.class)
-        .setVisibility(PropertyAccessor.ALL, Visibility.NONE)
-        .setVisibility(PropertyAccessor.FIELD, Visibility.ANY);
-
-    /** Calls a method with as many of the arguments as this release takes. Later releases have added some. */
-    @SuppressWarnings("unchecked")
-    static <T> T call(Object target, String name, Object... arguments) throws Exception {
-        for (Method method : target.getClass().getDeclaredMethods()) {
-            int count = method.getParameterCount();
-            if (!method.getName().equals(name) || count == 0 || count > arguments.length) continue;
-            if (!method.getParameterTypes()[0].isInstance(arguments[0])) continue;
-            try {
-                return (T) method.invoke(target, Arrays.copyOf(arguments, count));
-            } catch (InvocationTargetException e) {
-                if (e.getCause() instanceof Exception cause) throw cause;
-                throw (Error) e.getCause();
-            } catch (IllegalArgumentException e) {
-                break; // The bridge does not fit, which is no fault of Kafka's.
-            }
-        }
-        throw new NoSuchMethodError(target.getClass().getSimpleName() + "." + name);
-    }
+    private static final BufferedReader IN = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    private static final PrintStream OUT = System.out;
+    private static final Map<Integer, Bridged> OBJECTS = new HashMap<>();
 
     public static void main(String[] arguments) throws Exception {
-        var in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        var out = new PrintWriter(System.out, true, StandardCharsets.UTF_8);
         System.setOut(System.err);
-        Map<Integer, BridgedController> controllers = new HashMap<>();
-        for (String line; (line = in.readLine()) != null; ) {
-            JsonNode input = JSON.readTree(line);
+        serveUntilReply();
+    }
+
+    /** Gives a preliminary answer, and returns the simulation's reply. Other objects are served meanwhile. */
+    public static JsonNode askBack(Object answer) {
+        try {
+            write(answer);
+            return serveUntilReply();
+        } catch (Exception e) { // Kafka's code must not take this for a failure of its own.
+            e.printStackTrace();
+            Runtime.getRuntime().halt(1);
+            return null;
+        }
+    }
+
+    /** Describes an exception, with Kafka's frames from the innermost. Those of the given classes end the list. */
+    public static Map<String, Object> described(Throwable e, String ownClasses) {
+        var frames = Arrays.stream(e.getStackTrace()).takeWhile(frame -> !frame.getClassName().startsWith(ownClasses))
+            .filter(frame -> frame.getModuleName() == null)
+            .map(frame -> Arrays.asList(frame.getFileName(), frame.getMethodName(), frame.getLineNumber())).toList();
+        return new TreeMap<>(Map.of("fault", e.toString(), "frames", frames));
+    }
+
+    private static JsonNode serveUntilReply() throws Exception {
+        for (String text; (text = IN.readLine()) != null; ) {
+            JsonNode line = JSON.readTree(text);
             Object answer;
             try {
-                answer = input.has("collect") ? collect() : serve(controllers, input);
+                for (JsonNode number : line.path("dropped")) drop(number.asInt());
+                if (line.has("reply")) return line.get("reply");
+                answer = line.has("collect") ? collect() : objectOf(line).serve(line.get("input"));
             } catch (LinkageError e) {
                 answer = Map.of("misfit", e.toString().lines().findFirst().orElseThrow());
             }
-            out.println(JSON.writeValueAsString(answer));
+            write(answer);
         }
+        System.exit(0);
+        return null;
     }
 
-    private static Object serve(Map<Integer, BridgedController> controllers, JsonNode input) throws Exception {
-        input.get("dropped").forEach(number -> controllers.remove(number.asInt()));
-        int number = input.get("controller").asInt();
-        for (JsonNode command : input.get("commands")) {
-            String name = command.get(0).asText();
-            if (name.equals("new")) controllers.put(number, new BridgedController(command.get(2)));
-            else controllers.get(number).follow(name, command.get(1).asLong(), command.get(2));
+    private static void write(Object answer) throws IOException {
+        byte[] text = JSON.writeValueAsBytes(answer);
+        byte[] line = Arrays.copyOf(text, text.length + 1);
+        line[text.length] = '\n';
+        OUT.write(line);
+        OUT.flush();
+    }
+
+    private static Bridged objectOf(JsonNode line) throws Exception {
+        int number = line.get("object").asInt();
+        if (!OBJECTS.containsKey(number)) {
+            OBJECTS.put(number, (Bridged) Class.forName(line.get("class").asText()).getConstructor().newInstance());
         }
-        JsonNode question = input.get("question");
-        return controllers.get(number).answer(question.get(0).asText(), question.get(1).asLong(), question.get(2));
+        return OBJECTS.get(number);
+    }
+
+    private static void drop(int number) throws Exception {
+        if (OBJECTS.containsKey(number)) OBJECTS.remove(number).close();
     }
 
     /** Only a JVM that measures has the agent on its class path. */

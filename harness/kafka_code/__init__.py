@@ -1,1 +1,1 @@
-"""Kafka's own controller classes as the decisions of a simulated controller, and their comparison with the model's."""
+"""Runs parts of Kafka's own code in the simulation. Each part has a folder; what they share is here."""

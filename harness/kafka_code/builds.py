@@ -2,25 +2,35 @@
 
 import shlex
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.java.class_paths import class_path_in, entries_of, is_before, release_of
-from fencepost.harness.kafka_code.choice import Build, KafkaCode, is_version
+from fencepost.harness.kafka_code.bridged import BridgedObject
+from fencepost.harness.kafka_code.choice import Build, KafkaCode, Part, is_version
 from fencepost.harness.kafka_code.class_files import build_of, class_path_of, classes_in
-from fencepost.harness.kafka_code.coverage.changes import check_exclusions
+from fencepost.harness.kafka_code.coverage.changes import changes_of, check_exclusions
+from fencepost.harness.kafka_code.coverage.hits import Hits
 from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.harness.kafka_code.measurement import Measurement
+from fencepost.harness.kafka_code.parts import PARTS, packages_of
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.releases import named_release
 
 
 def load_code(
-    code: str, baseline: str | None, excluded: Sequence[str], version: str | None, stored: KafkaCode | None
+    code: str,
+    baseline: str | None,
+    excluded: Sequence[str],
+    version: str | None,
+    stored: KafkaCode | None,
+    parts: tuple[Part, ...] | None = None,
 ) -> KafkaCode:
     """Return the code that the options name, after checking that the bridge fits it. Raises InputError.
 
     version: the value of --kafka-version.
-    stored: the code of a stored run. It supplies the release and the exclusions, but never a path.
+    stored: the code of a stored run. It supplies the release, the exclusions and the parts, but never a path.
+    parts: those of --kafka-parts.
     """
     if is_version(code):
         if version is not None and _exact(version) != _exact(code) and not code.startswith(f"{version}."):
@@ -49,16 +59,31 @@ def load_code(
     loaded = KafkaCode(build, _exact(version or _release_in(other or build)), other, tuple(excluded))
     if other is not None:
         check_exclusions([one for one in excluded if stored is None or one not in stored.excluded], build, other)
+    if parts is None and stored is None:
+        added = _patched_parts(loaded)
+        loaded = replace(loaded, parts=(Part.CONTROLLER, *added), added_parts=added)
+    else:
+        loaded = replace(loaded, parts=parts or (stored or loaded).parts)
     _check_fit(loaded)
     return loaded
 
 
+def _patched_parts(code: KafkaCode) -> tuple[Part, ...]:
+    """Return the parts, other than the controller, in which a class that is not excluded has changed."""
+    changed = [
+        one.place.class_name for one in changes_of(code.build, code.baseline) if not one.is_excluded(code.excluded)
+    ]
+    others = (part for part in Part if part is not Part.CONTROLLER)
+    return tuple(part for part in others if any(name.startswith(PARTS[part].packages) for name in changed))
+
+
 def _check_fit(code: KafkaCode) -> None:
-    jvms = Measurement(code)
+    jvms = Measurement(code, packages_of(code.parts))
     for build, measured in ((code.baseline, jvms.baseline), (code.build, jvms.own)):
         if build is not None and measured is not None:
             try:
-                measured.jvm.check_fit()
+                for part in code.parts:
+                    BridgedObject(PARTS[part].java_class, measured.jvm, Hits()).call(PARTS[part].first_input)
             except BridgeError as error:
                 raise InputError(f"{build.words}: {error}") from None
 

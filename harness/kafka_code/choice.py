@@ -2,13 +2,35 @@
 
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from typing import Any, NamedTuple, Self
 
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.values import LIST_OF_TEXTS, OBJECT, TEXT, FieldReader, or_null
+
+
+class Part(StrEnum):
+    """A part of the simulated cluster that Kafka's classes can replace. Its folder has its name."""
+
+    CONTROLLER = "controller"
+
+
+def parts_in(names: str | Iterable[str], where: str = "--kafka-parts") -> tuple[Part, ...]:
+    """Read names such as "controller,coordinator" or "all". Raises InputError."""
+    given = [name.strip().lower() for name in (names.split(",") if isinstance(names, str) else map(str, names))]
+    for name in given or [""]:
+        if name not in ("all", *Part):
+            raise InputError(f"{where}: {name!r} is no part; give all, or some of {','.join(Part)}")
+    return tuple(part for part in Part if part in given or "all" in given)
+
+
+def part_words(parts: Iterable[str]) -> str:
+    """Name the parts, as in "controller and group coordinator"."""
+    return joined([{"coordinator": "group coordinator", "raft": "Raft"}.get(part, str(part)) for part in parts])
 
 
 def is_version(name: str) -> bool:
@@ -65,13 +87,14 @@ class Experiment(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class KafkaCode:
-    """The classes that make the controller's decisions. With a baseline, they are a patch.
+    """The classes that take the place of some parts of the model. With a baseline, they are a patch.
 
     release: the one that the rest of the cluster simulates, and whose known flaws apply.
     excluded: patterns of the changed classes and methods that need not run.
     debug_port: the JVM of `build` waits there for a debugger.
     reports_coverage: the header gets JaCoCo's probes, also of unchanged classes.
     is_extra_run: the run only examines another one, so what it runs does not count.
+    added_parts: those of `parts` that nobody has named. A run that needs the model of one leaves it out.
     """
 
     build: Build
@@ -82,6 +105,8 @@ class KafkaCode:
     experiment: Experiment = field(default_factory=Experiment)
     reports_coverage: bool = False
     is_extra_run: bool = False
+    parts: tuple[Part, ...] = (Part.CONTROLLER,)
+    added_parts: tuple[Part, ...] = field(default=(), compare=False)
 
     @property
     def options(self) -> str:
@@ -107,6 +132,7 @@ class KafkaCode:
             "release": self.release,
             "baseline": self.baseline and self.baseline.to_data(),
             "excluded": list(self.excluded),
+            **({} if self.parts == (Part.CONTROLLER,) else {"parts": list(map(str, self.parts))}),
         }
 
     @classmethod
@@ -117,10 +143,12 @@ class KafkaCode:
         reader = FieldReader(data, where, "kafka_code")
         build, release = Build.from_data(reader.take("build", OBJECT), where), reader.take("release", TEXT)
         baseline, excluded = reader.take("baseline", or_null(OBJECT), None), reader.take("excluded", LIST_OF_TEXTS, [])
+        parts = parts_in(reader.take("parts", LIST_OF_TEXTS, [Part.CONTROLLER]), f"{where}: kafka_code: parts")
         reader.finish()
         if not is_version(release):
             raise InputError(f"{where}: kafka_code: the release must be a version such as 4.4.0")
-        return cls(build, release, None if baseline is None else Build.from_data(baseline, where), tuple(excluded))
+        other = None if baseline is None else Build.from_data(baseline, where)
+        return cls(build, release, other, tuple(excluded), parts=parts)
 
 
 def kafka_code_in(header: Mapping[str, Any]) -> KafkaCode | None:
@@ -130,8 +158,11 @@ def kafka_code_in(header: Mapping[str, Any]) -> KafkaCode | None:
 
 def other_build(stored: KafkaCode | None, given: KafkaCode | None) -> list[str]:
     """Return a sentence if the given code is not that of a stored run."""
-    if given is None or (stored is not None and stored.build.digest == given.build.digest):
+    if given is None:
         return []
+    if stored is not None and stored.build.digest == given.build.digest:
+        return [] if stored.parts == given.parts else [f"the run was stored with Kafka's {part_words(stored.parts)}"]
     if stored is not None and stored.build.name == given.build.name:
         return [f"{given.build.words} has changed since this run was stored"]
-    return [f"{given.build.words} takes the place of {stored.build.words if stored else 'the simulated controller'}"]
+    earlier = stored.build.words if stored else f"the simulated {part_words(given.parts)}"
+    return [f"{given.build.words} takes the place of {earlier}"]

@@ -2,7 +2,7 @@
 
 import hashlib
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fencepost.harness.java.distributions import cache, javac_command, locked
@@ -28,8 +28,8 @@ def source_of(package: Path) -> bytes:
     return b"".join(file.read_bytes() for file in sorted(package.glob("*.java")))
 
 
-def first_error(package: Path, class_path: str, folder: Path) -> str | None:
-    """Compile a package's Java files into a folder. Return the compiler's first message if that fails."""
-    command = javac_command(class_path, sorted(package.glob("*.java")), folder)
+def first_error(packages: Sequence[Path], class_path: str, folder: Path) -> str | None:
+    """Compile these packages' Java files into a folder. Return the compiler's first message if that fails."""
+    command = javac_command(class_path, sorted(file for one in packages for file in one.glob("*.java")), folder)
     done = subprocess.run(command, capture_output=True, text=True)
-    return done.stderr.partition("\n")[0].removeprefix(f"{package}/") if done.returncode else None
+    return done.stderr.partition("\n")[0].removeprefix(f"{packages[0]}/") if done.returncode else None

@@ -17,12 +17,13 @@ class DifferentDecision(NamedTuple):
     request: str
     patch: Sequence[str]
     baseline: Sequence[str]
+    role: str = "controller"
 
     def lines(self) -> list[str]:
         """Describe it. What both answers have is shown once, unless only the order differs."""
         is_reordered = sorted(self.patch) == sorted(self.baseline)
         shared = [] if is_reordered else [line for line in self.patch if line in self.baseline]
-        lines = [f"first different decision, at {seconds(self.time_us)} on controller {self.node}: {self.request}"]
+        lines = [f"first different decision, at {seconds(self.time_us)} on {self.role} {self.node}: {self.request}"]
         for side, answer in (("patch", self.patch), ("baseline", self.baseline)):
             lines += [f"{side}: {line}" for line in answer if line not in shared] or [f"{side}: no such record"]
         return lines + [f"both: {line}" for line in shared]
@@ -38,10 +39,11 @@ class JavaException(NamedTuple):
     frames: Sequence[str]
     effect: str
     is_new: bool
+    role: str = "controller"
 
     def lines(self) -> list[str]:
         """Describe it, with its innermost frames."""
-        when = f"at {seconds(self.time_us)}, controller {self.node} {self.effect} after {self.request}"
+        when = f"at {seconds(self.time_us)}, {self.role} {self.node} {self.effect} after {self.request}"
         return [f"{when}: {self.message}", *(f"  at {frame}" for frame in self.frames[:_SHOWN_FRAMES])]
 
 

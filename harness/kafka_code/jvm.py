@@ -1,4 +1,4 @@
-"""The JVM that holds Kafka's controller classes. Each process starts its own, which ends with that process."""
+"""The JVM that holds Kafka's classes. Each process starts its own, which ends with that process."""
 
 import atexit
 import json
@@ -7,8 +7,6 @@ import select
 import subprocess
 import tempfile
 import threading
-import weakref
-from collections.abc import Sequence
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -16,13 +14,12 @@ from typing import Any
 
 from fencepost.harness.java.class_paths import jar_of, release_of
 from fencepost.harness.java.distributions import java_command
+from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.kafka_code.compilation import cached, first_error, source_of
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
 from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
 from fencepost.histories.errors import InputError, PluginError
 
-#: (name, simulated time in microseconds, arguments)
-Command = tuple[str, int, Any]
 ANSWER_TIMEOUT_S = 60
 #: The JVM's own warnings must not get among the answers.
 _OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
@@ -33,43 +30,44 @@ class BridgeError(PluginError):
     """The JVM has died or hangs, or the bridge cannot express something. Nothing follows about Kafka."""
 
 
-def compiled_bridge(class_path: str, edition: str) -> Path:
-    """Return the folder with the bridge's classes for this Kafka, compiled at first use. Raises InputError."""
-    package = Path(__file__).parent
+def compiled_bridge(class_path: str, edition: str, part: Part) -> Path:
+    """Return the folder with a part's bridge for this Kafka, compiled at first use. Raises InputError."""
+    packages = Path(__file__).parent, Path(__file__).parent / part
 
     def fill(folder: Path) -> None:
-        if why := first_error(package, class_path, folder):
+        if why := first_error(packages, class_path, folder):
             raise InputError(
                 f"the bridge does not compile with Kafka {release_of(class_path)} ({why}); it needs Kafka 4 and "
                 "JDK 17, so keep the signatures that it calls, or set JAVA_HOME"
             )
         (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
 
-    return cached(
-        "bridge", source_of(package) + jar_of(class_path, "kafka-metadata").read_bytes() + edition.encode(), fill
-    )
+    release = jar_of(class_path, "kafka-metadata").read_bytes()
+    return cached("bridge", b"".join(map(source_of, packages)) + release + edition.encode(), fill)
 
 
 class Jvm:
-    """A running bridge. It serves any number of controllers, of any number of runs. Raises InputError.
+    """A running bridge. It serves any number of objects, of any number of runs. Raises InputError.
 
     edition: tells apart the contents of a class path with the user's own files.
     debug_port: it waits for a debugger on this port of the loopback address, and may then take any time to answer.
     measured: the classes that get JaCoCo's probes, and the packages, each with a slash at its end.
+    parts: those whose bridges it has.
     """
 
     def __init__(
-        self, class_path: str, edition: str = "", debug_port: int | None = None, measured: tuple[str, ...] = ()
+        self, class_path: str, edition: str, debug_port: int | None, measured: tuple[str, ...], parts: tuple[Part, ...]
     ) -> None:
-        self._arguments, self._debug_port = (class_path, edition, debug_port, measured), debug_port
+        self._arguments, self._debug_port = (class_path, edition, debug_port, measured, parts), debug_port
         self._accounts = Accounts() if measured else None
-        entries, options = [str(compiled_bridge(class_path, edition)), class_path], list(_OPTIONS)
+        bridges = (str(compiled_bridge(class_path, edition, part)) for part in parts)
+        entries, options = [*bridges, class_path], list(_OPTIONS)
         if measured:
             entries.insert(0, tools_class_path())
             options.append(agent_option(measured))
         if debug_port is not None:
             options.append(f"{_DEBUGGER}{debug_port}")
-        command = java_command(":".join(entries), "org.apache.kafka.controller.Bridge", heap_mb=512, options=options)
+        command = java_command(":".join(entries), "fencepost.bridge.Bridge", heap_mb=512, options=options)
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the process
         # In its own session it survives Ctrl-C, after which a command still finishes its result.
         self.process = subprocess.Popen(
@@ -96,23 +94,23 @@ class Jvm:
         """Whether it is open, and this process has started it. A fork must not share it."""
         return self._owner == os.getpid() and not self._errors.closed
 
-    def new_controller(self) -> int:
-        """Return the number for a new controller."""
+    def new_object(self) -> int:
+        """Return the number for a new object."""
         return next(self._numbers)
 
-    def drop(self, controller: int) -> None:
-        """Free a controller's memory at the next question."""
-        self._dropped.append(controller)
+    def drop(self, number: int) -> None:
+        """Free an object's memory at the next question."""
+        self._dropped.append(number)
 
-    def ask(self, controller: int, commands: list[Command], question: Command) -> dict[str, Any]:
-        """Let a controller follow the commands, and return its answer. Raises BridgeError."""
+    def ask(self, number: int, java_class: str, message: str) -> dict[str, Any]:
+        """Return an object's answer. message: the JSON field `input` or `reply`. Raises BridgeError."""
         dropped, self._dropped = self._dropped, []
-        return self._call({"controller": controller, "commands": commands, "question": question, "dropped": dropped})
+        return self._call(f'{{"object":{number},"class":"{java_class}","dropped":{dropped},{message}}}')
 
     def book_to(self, hits: Hits | None) -> None:
         """Count what runs from now on for the run with these hits, or for none. Raises BridgeError."""
         if self._accounts is not None and self._accounts.current is not hits:
-            self._accounts.book(self._call({"collect": True}))
+            self._accounts.book(self._call('{"collect":true}'))
             self._accounts.current = hits
 
     def collect(self, hits: Hits) -> Hits:
@@ -120,16 +118,11 @@ class Jvm:
         self.book_to(None)
         return hits if self._accounts is None else self._accounts.with_initialisers(hits)
 
-    def check_fit(self) -> None:
-        """Raise BridgeError if the bridge cannot build a controller from these classes."""
-        settings = {"node": 0, "sessionUs": 1, "partitions": 1, "replicas": 1, "properties": {}}
-        BridgedController(self, Hits()).ask([("new", 0, settings)], ("balance-leaders", 0, None))
-
-    def _call(self, request: dict[str, Any]) -> dict[str, Any]:
+    def _call(self, request: str) -> dict[str, Any]:
         if not self.is_usable:
-            raise BridgeError("the JVM with Kafka's controller has ended, or belongs to another process")
+            raise BridgeError("the JVM with Kafka's code has ended, or belongs to another process")
         try:
-            answer: dict[str, Any] = json.loads(self._exchange(f"{json.dumps(request)}\n".encode()))
+            answer: dict[str, Any] = json.loads(self._exchange(f"{request}\n".encode()))
         except BaseException as error:
             self.close()  # a late answer would be taken for that of the next question
             if isinstance(error, ValueError):
@@ -152,13 +145,13 @@ class Jvm:
             readable, writable, _ = select.select([from_jvm], [to_jvm] if unsent else [], [], timeout_s)
             if readable:
                 if not (part := os.read(from_jvm, 1 << 16)):
-                    raise BridgeError(f"the JVM with Kafka's controller has ended: {self._last_words()}")
+                    raise BridgeError(f"the JVM with Kafka's code has ended: {self._last_words()}")
                 answer += part
             elif writable:
                 with suppress(BrokenPipeError):  # the end of its output follows
                     unsent = unsent[os.write(to_jvm, unsent[: select.PIPE_BUF]) :]
             else:
-                raise BridgeError(f"the JVM with Kafka's controller has not answered for {ANSWER_TIMEOUT_S} s")
+                raise BridgeError(f"the JVM with Kafka's code has not answered for {ANSWER_TIMEOUT_S} s")
         return answer
 
     def _last_words(self) -> str:
@@ -174,36 +167,18 @@ class Jvm:
                 self.process.kill()
 
 
-class BridgedController:
-    """One controller in a JVM. A JVM cannot be copied, so an unpickled controller first repeats all earlier calls.
-
-    hits: those of its run, unless that is an extra run.
-    """
-
-    def __init__(self, jvm: Jvm, hits: Hits | None, calls: Sequence[tuple[list[Command], Command]] = ()) -> None:
-        self._jvm, self._hits, self._number = jvm, hits, jvm.new_controller()
-        self._calls, self._sent = list(calls), 0
-        weakref.finalize(self, jvm.drop, self._number)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return BridgedController, (self._jvm, self._hits, self._calls)
-
-    def ask(self, commands: list[Command], question: Command) -> dict[str, Any]:
-        """Follow the commands, and return the answer. Raises BridgeError."""
-        self._jvm.book_to(self._hits)
-        for earlier in self._calls[self._sent :]:
-            self._jvm.ask(self._number, *earlier)
-        self._calls.append((commands, question))
-        self._sent = len(self._calls)
-        return self._jvm.ask(self._number, commands, question)
-
-
 _RUNNING: dict[tuple[object, ...], Jvm] = {}
 
 
-def jvm_of(class_path: str, edition: str = "", debug_port: int | None = None, measured: tuple[str, ...] = ()) -> Jvm:
+def jvm_of(
+    class_path: str,
+    edition: str = "",
+    debug_port: int | None = None,
+    measured: tuple[str, ...] = (),
+    parts: tuple[Part, ...] = (Part.CONTROLLER,),
+) -> Jvm:
     """Return this thread's JVM for that Kafka, and start it if necessary. Raises InputError."""
-    key = class_path, edition, debug_port, measured, threading.get_ident()
+    key = class_path, edition, debug_port, measured, parts, threading.get_ident()
     if key not in _RUNNING or not _RUNNING[key].is_usable:
-        _RUNNING[key] = Jvm(class_path, edition, debug_port, measured)
+        _RUNNING[key] = Jvm(class_path, edition, debug_port, measured, parts)
     return _RUNNING[key]

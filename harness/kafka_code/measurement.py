@@ -1,12 +1,12 @@
 """Starts the JVMs of a patch and its baseline so that they measure the changed code, and reads them for one run."""
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import class_path_of
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
-from fencepost.harness.kafka_code.coverage.report import REPORTED_PACKAGES
 from fencepost.harness.kafka_code.jvm import Jvm, jvm_of
 from fencepost.histories.header import Header
 
@@ -25,12 +25,13 @@ class MeasuredJvm(NamedTuple):
 class Measurement:
     """The JVMs of one run. No two builds share one. Raises InputError.
 
+    packages: those of the code's parts, which --kafka-coverage reports on.
     changes: all changed code, also that which is excluded.
     """
 
-    def __init__(self, code: KafkaCode) -> None:
+    def __init__(self, code: KafkaCode, packages: Iterable[str] = ()) -> None:
         self._code, self.changes = code, changes_of(code.build, code.baseline)
-        reported = REPORTED_PACKAGES if code.reports_coverage else ()
+        reported = packages if code.reports_coverage else ()
         self.own = self._jvm(code.build, (*reported, *self._classes(is_removed=False)), code.debug_port)
         self.baseline = self._jvm(code.baseline, self._classes(is_removed=True)) if code.baseline else None
 
@@ -39,7 +40,8 @@ class Measurement:
         return tuple(dict.fromkeys(name for one in changes for name in (one.place.class_name, *dict(one.readers))))
 
     def _jvm(self, build: Build, measured: tuple[str, ...], debug_port: int | None = None) -> MeasuredJvm:
-        jvm = jvm_of(class_path_of(build), build.digest + build.stamp if build.entries else "", debug_port, measured)
+        edition = build.digest + build.stamp if build.entries else ""
+        jvm = jvm_of(class_path_of(build), edition, debug_port, measured, self._code.parts)
         return MeasuredJvm(jvm, None if self._code.is_extra_run else Hits())
 
     def in_header(self) -> Header:

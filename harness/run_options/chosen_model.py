@@ -12,7 +12,7 @@ from fencepost.harness.simulation.schedules.stored_schedule import (
     another_run,
 )
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
-from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
+from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
@@ -33,9 +33,9 @@ def with_chosen_code(spec: RunSpec, options: SimulationOptions) -> tuple[RunSpec
     if stored is not None and spec.release is None:  # the options have described another cluster
         spec = spec.with_kafka_code(stored)
     spec = spec.with_kafka_code(
-        options.kafka_code, options.kafka_baseline, options.exclude_class, options.kafka_version
+        options.kafka_code, options.kafka_baseline, options.exclude_class, options.kafka_version, options.kafka_parts
     )
-    check_kafka_code(spec)
+    spec = with_usable_parts(spec)
     if options.kafka_coverage is not None:
         from fencepost.harness.kafka_code.coverage.report import check_folder
 

@@ -121,11 +121,12 @@ class ModelOptions(Options):
 
 
 class CodeOptions(Options):
-    """The options that let Kafka's own classes make the controller's decisions."""
+    """The options that let Kafka's own classes take the place of parts of the model."""
 
     kafka_code: str | None = None
     kafka_baseline: str | None = None
     exclude_class: tuple[str, ...] = ()
+    kafka_parts: str | None = None
 
 
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptions):

@@ -15,8 +15,8 @@ from sequences.decisions import KNOWN_FAULTS, DecisionSequence
 from sequences.settings import LONG, few_or_all
 
 from fencepost.harness.kafka_code import jvm
-from fencepost.harness.kafka_code.comparison import Listed
-from fencepost.harness.kafka_code.decisions import KINDS, KafkaDecisions
+from fencepost.harness.kafka_code.controller.comparison import Listed
+from fencepost.harness.kafka_code.controller.decisions import KINDS, KafkaDecisions
 from fencepost.harness.kafka_code.measurement import MeasuredJvm
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.schedules.schedule_file import examples, own_mode

@@ -16,7 +16,8 @@ from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.kafka_code.choice import Experiment
-from fencepost.harness.kafka_code.flaw_tracing import CONTROLLER, Act, controller_flaws
+from fencepost.harness.kafka_code.controller.flaw_tracing import controller_flaws
+from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.runs.trial import Answer
@@ -81,7 +82,9 @@ class FlawSearch:
         return self._trials.answer(in_experiment(self._spec, experiment), subject)
 
     def _concerns(self, subject: Subject, objects: Iterable[str]) -> bool:
-        return any(one == CONTROLLER or one in self._objects[subject] or topic_of(one) == subject[1] for one in objects)
+        return any(
+            one == WHOLE_CLUSTER or one in self._objects[subject] or topic_of(one) == subject[1] for one in objects
+        )
 
     def _is_only_cause(self, subject: Subject, acts: Sequence[Act]) -> bool:
         rule, differences = subject[0], self._activity.differences

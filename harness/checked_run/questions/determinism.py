@@ -7,7 +7,7 @@ from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.kafka_code.choice import Experiment
-from fencepost.harness.kafka_code.flaw_tracing import Act
+from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
 from fencepost.harness.simulation.execution.plugin_use import acts_during_run
 from fencepost.histories.text.durations import seconds

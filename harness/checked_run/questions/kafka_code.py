@@ -8,8 +8,8 @@ from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import without_patch
-from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.kafka_code.jvm import BridgeError
+from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.order import is_guarantee

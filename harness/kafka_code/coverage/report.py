@@ -16,8 +16,6 @@ from fencepost.harness.kafka_code.coverage.tools import run_tool
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 
-#: What --kafka-coverage reports on, besides the changed classes.
-REPORTED_PACKAGES = tuple(f"org/apache/kafka/{name}/" for name in ("controller", "image", "metadata", "timeline"))
 #: Marks a folder as ours. Build tools write a jacoco.exec too.
 _MARK = ".fencepost-coverage"
 
@@ -33,10 +31,10 @@ def check_folder(folder: Path) -> None:
         raise InputError(f"--kafka-coverage {folder}: has other files, or cannot be written; give a new folder")
 
 
-def write_report(code: KafkaCode, hits: Hits, folder: Path) -> str:
-    """Write the report, and return a sentence on it. Raises InputError."""
+def write_report(code: KafkaCode, packages: tuple[str, ...], hits: Hits, folder: Path) -> str:
+    """Write the report on these packages and the changed classes, and return a sentence on it. Raises InputError."""
     changed = {one.place.class_name for one in changes_of(code.build, code.baseline) if not one.is_removed}
-    names = sorted(name for name in classes_of(code.build) if name.startswith(REPORTED_PACKAGES) or name in changed)
+    names = sorted(name for name in classes_of(code.build) if name.startswith(packages) or name in changed)
     probes = hits.to_data()
     rows = [jars_of(code.build), *(f"{name}\t{probes.get(name, '')}" for name in names)]
     (folder / _MARK).touch()

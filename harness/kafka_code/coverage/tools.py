@@ -18,7 +18,7 @@ def tools_class_path() -> str:
     jacoco = jacoco_class_path()
 
     def fill(folder: Path) -> None:
-        if why := first_error(_PACKAGE, jacoco, folder):
+        if why := first_error([_PACKAGE], jacoco, folder):
             raise InputError(f"the coverage tools do not compile ({why}); they need JDK 17, so set JAVA_HOME")
 
     return f"{cached('coverage', source_of(_PACKAGE) + jacoco.encode(), fill)}:{jacoco}"

@@ -16,7 +16,7 @@ from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.execution.plugin_use import private_notes
 from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins
 from fencepost.harness.simulation.spec.as_released import as_released
-from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
+from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -59,6 +59,7 @@ class _Arguments:
     kafka_code: str | Path | None = None
     kafka_baseline: str | Path | None = None
     exclude_class: str | Sequence[str] = ()
+    kafka_parts: str | Sequence[str] | None = None
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
@@ -121,6 +122,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             kafka_code=_build(given.kafka_code),
             kafka_baseline=_build(given.kafka_baseline),
             exclude_class=_excluded(given),
+            kafka_parts=_parts(given),
         )
         built = build_spec(
             DEFAULT_SEED if seed is None else seed,
@@ -238,6 +240,10 @@ def _build(name: object) -> str | None:
     return text if not text or is_version(text) else os.path.relpath(context.found(text, Path.exists))
 
 
+def _parts(given: _Arguments) -> str | None:
+    return None if given.kafka_parts is None else ",".join(map(str, as_tuple(given.kafka_parts)))
+
+
 def _excluded(given: _Arguments) -> tuple[str, ...]:
     return tuple(map(str, as_tuple(given.exclude_class)))
 
@@ -273,9 +279,9 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     with _located(where):
         spec = spec.with_release(given.kafka_version, "kafka_version")
         spec = spec.with_kafka_code(
-            _build(given.kafka_code), _build(given.kafka_baseline), _excluded(given), given.kafka_version
+            _build(given.kafka_code), _build(given.kafka_baseline), _excluded(given), given.kafka_version, _parts(given)
         )
-        check_kafka_code(spec)
+        spec = with_usable_parts(spec)
         config_of(with_own_operations(spec))  # `check_spec` would raise its errors without `where`
         spec = as_released(spec) if given.as_released else spec
         composer_with(bugs, mode, spec.flaws or ())

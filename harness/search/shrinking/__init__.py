@@ -27,7 +27,7 @@ from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.simulation.execution.plugin_use import check_plugins
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
-from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
+from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import require_code
@@ -59,7 +59,7 @@ def shrink_run(
     rule, name = _rule(run_directory, report, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
         spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code)
-        check_kafka_code(spec)
+        spec = with_usable_parts(spec)
         changes_in(spec.plugins)  # only to raise InputError for missing code
         check_plugins(spec.plugins, spec.schedule)
         require_code(spec.user_rules, str(run_directory))

@@ -29,7 +29,7 @@ from fencepost.harness.simulation.execution.recovered import has_recovered, have
 from fencepost.harness.simulation.plugins.plugin import running
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, with_generated_cluster
-from fencepost.harness.simulation.spec.kafka_code_checks import check_kafka_code
+from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
 from fencepost.harness.simulation.spec.procedures.nemesis import RunNemesis
 from fencepost.harness.simulation.spec.shape_checks import reports_rebalances
@@ -69,7 +69,6 @@ from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
-from fencepost.model.controller.decisions import DecisionSource
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.mixed_cluster import MixedCluster
@@ -81,7 +80,7 @@ from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.injector import Injector
 
 if TYPE_CHECKING:
-    from fencepost.harness.kafka_code.deciding import CodeActivity
+    from fencepost.harness.kafka_code.activity import CodeActivity
 
 #: The interval between checks for the end of the run, once the final reads have begun.
 _END_CHECK_US = 50_000
@@ -147,7 +146,7 @@ class Execution:
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
         spec = with_required_quorum(with_generated_cluster(in_stored_form(with_own_operations(spec), "the spec")))
-        check_kafka_code(spec)
+        spec = with_usable_parts(spec)
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
         self.spec = complete(spec, config, self.phases)
@@ -211,11 +210,12 @@ class Execution:
         """Build the simulated cluster. A run on real brokers overrides this."""
         if spec.kafka_code is None:
             return make_cluster(spec, config, self.recorder, refusals, acts)
-        from fencepost.harness.kafka_code.deciding import CodeActivity, KafkaSource
+        from fencepost.harness.kafka_code.activity import CodeActivity
+        from fencepost.harness.kafka_code.parts import packages_of, variants_of
 
-        cluster = make_cluster(spec, config, self.recorder, refusals, acts, {DecisionSource: KafkaSource})
+        cluster = make_cluster(spec, config, self.recorder, refusals, acts, variants_of(spec.kafka_code.parts))
         self.code_activity = cluster.simulation.shared(CodeActivity)
-        self.code_activity.start(spec.kafka_code)
+        self.code_activity.start(spec.kafka_code, packages_of(spec.kafka_code.parts))
         return cluster
 
     def _plan_recovery(self, heal_us: int, longer_us: int = 0) -> None:

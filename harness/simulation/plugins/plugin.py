@@ -15,7 +15,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.choice import KafkaCode, part_words
 from fencepost.harness.runtime.user_code import read_source
 from fencepost.harness.simulation.plugins.attributes import assigned_private_attributes
 from fencepost.harness.simulation.plugins.interrupts import naming_hung_line
@@ -176,8 +176,8 @@ def changed_words(plugins: Iterable[Plugin], code: KafkaCode | None = None) -> s
     """Return what a headline adds for these plugins and Kafka's code: " (model changed by FastCommit)", or nothing."""
     names = ", ".join(change_names(plugins))
     excluded = f"; need not run: {', '.join(code.excluded)}" if code and code.excluded else ""
-    controller = f" (controller of {code.build.words}{excluded})" if code else ""
-    return controller + (f" (model changed by {names})" if names else "")
+    parts = f" ({part_words(code.parts)} of {code.build.words}{excluded})" if code else ""
+    return parts + (f" (model changed by {names})" if names else "")
 
 
 def other_code(stored: Sequence[Plugin], given: Sequence[Plugin]) -> list[str]:

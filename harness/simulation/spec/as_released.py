@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, replace
 
+from fencepost.harness.kafka_code.choice import part_words
 from fencepost.harness.simulation.spec.generated_cluster import release_of
 from fencepost.harness.simulation.spec.spec import SHARE, RunSpec
 from fencepost.histories.errors import InputError
@@ -43,6 +44,7 @@ class ReleaseModel:
     flaws: how many were switched on.
     missing_fixes: how many fixes the run had, and the release lacks.
     controller: the build of Kafka whose classes made the controller's decisions, if any.
+    coordinator, raft: likewise for the group coordinator and for Raft.
     """
 
     release: str
@@ -50,9 +52,17 @@ class ReleaseModel:
     flaws: int
     missing_fixes: int
     controller: str | None = None
+    coordinator: str | None = None
+    raft: str | None = None
 
     def words(self, option: str = "--as-released") -> str:
         """Describe the tested model in one line. option: how the user gets the other model."""
+        if build := self.coordinator or self.raft:
+            builds = {"controller": self.controller, "coordinator": self.coordinator, "raft": self.raft}
+            return (
+                f"the classes of {build} are the {part_words(part for part in builds if builds[part])}; "
+                f"the rest is simulated, {'as released' if self.is_as_released else 'repaired'}"
+            )
         if self.controller is not None:
             return (
                 f"the classes of {self.controller} decide on brokers, partitions, topics and settings; the rest of the "
@@ -68,5 +78,5 @@ def model_of(spec: RunSpec, release: str | None = None) -> ReleaseModel:
     """Return the model that a spec tests. release: the user's, if the spec has only the nearest one."""
     release, switched_on = release or exact_release(spec), (*spec.bugs, *(spec.flaws or ()))
     fixes = sum(flaw.is_repaired and flaw.bug.bug_id not in switched_on for flaw in flaws_of(release, spec.mode))
-    controller = spec.kafka_code.build.words if spec.kafka_code else None
-    return ReleaseModel(release, spec.flaws is not None, len(spec.flaws or ()), fixes, controller)
+    builds = {str(part): code.build.words for part in code.parts} if (code := spec.kafka_code) else {}
+    return ReleaseModel(release, spec.flaws is not None, len(spec.flaws or ()), fixes, **builds)

@@ -12,7 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.choice import KafkaCode, parts_in
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
@@ -108,7 +108,7 @@ class RunSpec:
     doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
     kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
     plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
-    kafka_code: the classes of Kafka that make the controller's decisions. Set it with `with_kafka_code`.
+    kafka_code: the classes of Kafka that take the place of some parts of the model. Set it with `with_kafka_code`.
     coordinator_hash: the formula for the partition of a group or a transactional id. Only a stored spec needs "masked".
     keeps_theme: the seed has its theme even without `draws_cluster`, if the cluster allows it. Not stored.
     """
@@ -176,21 +176,25 @@ class RunSpec:
         baseline: str | Path | None = None,
         excluded: Sequence[str] = (),
         version: str | None = None,
+        parts: str | Sequence[str] | None = None,
     ) -> "RunSpec":
         """Return the spec in which Kafka's own classes decide; unchanged for None. Raises InputError.
 
-        The arguments are those of --kafka-code, --kafka-baseline, --exclude-class and --kafka-version.
+        The arguments are those of --kafka-code, --kafka-baseline, --exclude-class, --kafka-version and --kafka-parts.
         """
         if code is None:
-            if baseline is not None or excluded:
-                raise InputError(f"{'--exclude-class' if excluded else '--kafka-baseline'}: needs --kafka-code")
+            if baseline is not None or excluded or parts is not None:
+                option = "--exclude-class" if excluded else "--kafka-parts" if baseline is None else "--kafka-baseline"
+                raise InputError(f"{option}: needs --kafka-code")
             return self
         require_kraft(self)
         if not isinstance(code, KafkaCode):
             from fencepost.harness.kafka_code.builds import load_code
 
             other, version = (None if one is None else str(one) for one in (baseline, version))
-            code = load_code(str(code), other, excluded, version, self.kafka_code)
+            code = load_code(
+                str(code), other, excluded, version, self.kafka_code, None if parts is None else parts_in(parts)
+            )
         return replace(self.with_release(code.release), kafka_code=code)
 
     @property
@@ -301,7 +305,7 @@ class RunSpec:
 def require_kraft(spec: RunSpec) -> None:
     """Raise InputError unless the spec's mode can have Kafka's own code."""
     if spec.mode != "kraft":
-        raise InputError(f"--kafka-code: only the KRaft controller can be Kafka's; use --mode kraft, not {spec.mode}")
+        raise InputError(f"--kafka-code: Kafka 4's classes run only with KRaft; use --mode kraft, not {spec.mode}")
 
 
 def plugin_info(spec: RunSpec, name: str) -> RunInfo:

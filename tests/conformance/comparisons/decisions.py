@@ -5,7 +5,7 @@ from collections import Counter
 from prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.kafka_code.comparison import Comparison
+from fencepost.harness.kafka_code.controller.comparison import Comparison
 from fencepost.harness.kafka_code.jvm import jvm_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.execution.execution import Execution, make_cluster

@@ -16,9 +16,14 @@ from controller_node import CONFIG
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
-from fencepost.harness.kafka_code.comparison import ComparedDecisions, Comparison, has_arbitrary_size, outcome_of
-from fencepost.harness.kafka_code.decisions import KafkaFault
-from fencepost.harness.kafka_code.records import KafkaRecord
+from fencepost.harness.kafka_code.controller.comparison import (
+    ComparedDecisions,
+    Comparison,
+    has_arbitrary_size,
+    outcome_of,
+)
+from fencepost.harness.kafka_code.controller.decisions import KafkaFault
+from fencepost.harness.kafka_code.controller.records import KafkaRecord
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.bugs.released import flaws_of

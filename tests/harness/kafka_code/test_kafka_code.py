@@ -24,8 +24,8 @@ from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.java.distributions import javac_command, kafka_artifacts
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.coverage.changes import changes_of
-from fencepost.harness.kafka_code.flaw_tracing import Act
 from fencepost.harness.kafka_code.measurement import Measurement
+from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.trial import Trial
 from fencepost.harness.results.violations.reported import violations_of

@@ -7,9 +7,16 @@ Changes of the log wait here until the next question or until `catch_up`, so a s
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.jvm import BridgedController, Command
+from fencepost.harness.kafka_code.activity import Frame
+from fencepost.harness.kafka_code.bridged import BridgedObject
+from fencepost.harness.kafka_code.controller.records import (
+    RECOVERY_STATES,
+    RESOURCE_TYPES,
+    KafkaRecord,
+    Translation,
+    records_of,
+)
 from fencepost.harness.kafka_code.measurement import MeasuredJvm
-from fencepost.harness.kafka_code.records import RECOVERY_STATES, RESOURCE_TYPES, KafkaRecord, Translation, records_of
 from fencepost.model.configuration.releases import Release
 from fencepost.model.controller.configuration_control import (
     MIN_INSYNC_REPLICAS,
@@ -34,6 +41,9 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationResponse,
 )
 
+JAVA_CLASS = "org.apache.kafka.controller.BridgedProcess"
+#: (name, simulated time in microseconds, arguments)
+Command = tuple[str, int, Any]
 _BROKER_QUESTIONS: dict[type, str] = {
     BrokerRegistrationRequest: "register",
     BrokerHeartbeatRequest: "heartbeat",
@@ -65,17 +75,6 @@ def kind_of(question: Question) -> str | None:
         )
         return question.operation if is_known else None
     return str(question) if isinstance(question, Task) else _BROKER_QUESTIONS[type(question)]
-
-
-class Frame(NamedTuple):
-    """A frame of a Java stack."""
-
-    file: str
-    method: str
-    line: int
-
-    def __str__(self) -> str:
-        return f"{self.method} ({self.file}:{self.line})"
 
 
 class KafkaFault(ControllerFault):
@@ -111,7 +110,7 @@ class KafkaDecisions:
     """Kafka's state machines for the controller process of `model`, at the feature levels of `release`."""
 
     def __init__(self, model: ModelDecisions, jvm: MeasuredJvm, release: Release) -> None:
-        self._model, self._controller = model, BridgedController(*jvm)
+        self._model, self._controller = model, BridgedObject(JAVA_CLASS, *jvm)
         self._stream = model.node.simulation.streams(f"Kafka's controller {model.node.node_id}")
         self.translation = Translation(model, release)
         self._commands = [self._creation()]
@@ -184,7 +183,7 @@ class KafkaDecisions:
 
     def _ask(self, kind: str, arguments: Any) -> dict[str, Any]:
         commands, self._commands = self._commands, []
-        return self._controller.ask(commands, (kind, self._model.node.now_us, arguments))
+        return self._controller.call({"commands": commands, "question": (kind, self._model.node.now_us, arguments)})
 
     # --- questions ----------------------------------------------------------------------------------------------------
 

@@ -3,8 +3,8 @@
 from dataclasses import fields
 from typing import Any
 
-from fencepost.harness.kafka_code.comparison import Decision
-from fencepost.harness.kafka_code.decisions import DivisibleResult
+from fencepost.harness.kafka_code.controller.comparison import Decision
+from fencepost.harness.kafka_code.controller.decisions import DivisibleResult
 from fencepost.model.controller.decisions import ExpiredHeartbeat, Question, Task
 from fencepost.model.controller.result import ApiError, ControllerFault
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse

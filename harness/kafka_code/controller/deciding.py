@@ -6,97 +6,26 @@ this is in the history. So a patch that never decides differently has exactly th
 
 from typing import Any
 
-from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.kafka_code.class_files import was_rebuilt
-from fencepost.harness.kafka_code.comparison import Decision, attempt, choices_of
-from fencepost.harness.kafka_code.decisions import Choices, DivisibleResult, KafkaDecisions, KafkaFault, kind_of
-from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
-from fencepost.harness.kafka_code.flaw_tracing import Act, FlawTracer, controller_flaws, different_objects
-from fencepost.harness.kafka_code.jvm import BridgeError
-from fencepost.harness.kafka_code.measurement import Measurement
-from fencepost.harness.kafka_code.wording import COMMAND_WORDS, decision_lines, question_words
-from fencepost.histories.header import Header
+from fencepost.harness.kafka_code.activity import CodeActivity
+from fencepost.harness.kafka_code.controller.comparison import Decision, attempt, choices_of
+from fencepost.harness.kafka_code.controller.decisions import (
+    Choices,
+    DivisibleResult,
+    KafkaDecisions,
+    KafkaFault,
+    kind_of,
+)
+from fencepost.harness.kafka_code.controller.flaw_tracing import FlawTracer, controller_flaws, different_objects
+from fencepost.harness.kafka_code.controller.wording import COMMAND_WORDS, decision_lines, question_words
+from fencepost.harness.kafka_code.findings import DifferentDecision, JavaException
+from fencepost.harness.kafka_code.part import Act
 from fencepost.model.configuration.releases import named_release
 from fencepost.model.controller.decisions import Decisions, DecisionSource, ModelDecisions, Question, Task
 from fencepost.model.controller.result import ApiError, Result
-from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import BrokerHeartbeatRequest
 
 _PLACING = ("create-topic", "create-partitions")
 _PLACEMENT_PACKAGE = "org.apache.kafka.metadata.placement."
-
-
-class CodeActivity:
-    """What Kafka's code has done in one run. The simulation shares it among its controllers.
-
-    differences: the time of each decision in which the patch differed from its baseline, with the affected objects.
-    acts: those of known flaws, if the run traces them.
-    missed_stop: the first exception that would have ended a process, and that the history does not show.
-    """
-
-    def __init__(self) -> None:
-        self.decisions = 0
-        self.differences: list[tuple[int, set[str]]] = []
-        self.acts: list[Act] = []
-        self.missed_stop: JavaException | None = None
-        self._processes: dict[int, CodeDecisions] = {}
-        self._first_difference: DifferentDecision | None = None
-        self._exceptions: dict[object, JavaException] = {}
-
-    def start(self, code: KafkaCode) -> None:
-        """Find the JVMs, before any controller starts. Raises InputError."""
-        self.code, self.measurement = code, Measurement(code)
-
-    @property
-    def findings(self) -> CodeFindings:
-        """The findings so far, without the comparison of broken rules."""
-        return CodeFindings(self._first_difference, list(self._exceptions.values()))
-
-    def note(self, node: Node, question: Question, own: Decision, usual: Decision) -> None:
-        """Count a decision. usual: that of the baseline, or the same one if there is none."""
-        self.decisions += 1
-        if own is not usual and _compared(own) != _compared(usual):
-            self.differences.append((node.now_us, different_objects(own, usual)))
-            self._first_difference = self._first_difference or DifferentDecision(
-                node.now_us, node.node_id, question_words(question), decision_lines(own), decision_lines(usual)
-            )
-        if isinstance(own, KafkaFault):
-            effect = "stopped" if own.is_fatal else "paused a task" if isinstance(question, Task) else "resigned"
-            self._note_exception(node.node_id, question_words(question), own, usual, effect)
-
-    def note_missed_stop(self, node_id: int, own: KafkaFault, usual: KafkaFault | None) -> None:
-        """Note an exception of queued calls after which the controller was asked nothing."""
-        exception = self._note_exception(node_id, "", own, usual, "would have stopped")
-        self.missed_stop = self.missed_stop or exception
-
-    def _note_exception(
-        self, node_id: int, request: str, own: KafkaFault, usual: Decision | None, effect: str
-    ) -> JavaException:
-        frames, is_new = list(map(str, own.frames)), not isinstance(usual, KafkaFault)
-        request = COMMAND_WORDS.get(own.command, request)
-        exception = JavaException(own.time_us, node_id, request, own.message, frames, effect, is_new)
-        self._exceptions.setdefault((*frames[:1], is_new), exception)
-        return exception
-
-    def begin_process(self, node_id: int, decisions: "CodeDecisions") -> None:
-        """Note a node's new process. Its last one first runs what it had queued. Raises BridgeError."""
-        if node_id in self._processes:
-            self._processes[node_id].catch_up()
-        self._processes[node_id] = decisions
-
-    def in_header(self) -> Header:
-        """Run each controller's queued calls, and return the header fields for the run so far. Raises BridgeError."""
-        for decisions in self._processes.values():
-            decisions.catch_up()
-        for build in filter(None, (self.code.build, self.code.baseline)):
-            if was_rebuilt(build):
-                raise BridgeError(f"{build.name} was rebuilt or removed during the test; repeat the command")
-        own = Header(
-            kafka_findings=self.findings.to_data(),
-            kafka_decisions=self.decisions,
-            different_decisions=len(self.differences) if self.code.baseline else None,
-        )
-        return own.updated(self.measurement.in_header())
 
 
 def _compared(decision: Decision) -> object:
@@ -126,14 +55,17 @@ class CodeDecisions:
         self._tracer = FlawTracer(model, version, groups) if groups else None
         self._followers: list[Decisions] = [*self._builds, *(self._tracer.models if self._tracer else ())]
         self._splits = model.node.simulation.streams(f"batches of Kafka's controller {model.node.node_id}")
-        activity.begin_process(model.node.node_id, self)
+        if (of_last_process := activity.queues.get(model.node.node_id)) is not None:
+            of_last_process()
+        activity.queues[model.node.node_id] = self.catch_up
 
     def catch_up(self) -> None:
         """Run the queued calls. They cannot change the history, so an extra run leaves them out. Raises BridgeError."""
         if not self._activity.code.is_extra_run:
             faults = [build.catch_up() for build in self._builds]
             if faults[0] is not None:
-                self._activity.note_missed_stop(self._model.node.node_id, faults[0], faults[-1])
+                exception = self._note_exception("", faults[0], faults[-1], "would have stopped")
+                self._activity.missed_stop = self._activity.missed_stop or exception
 
     def apply(self, records: tuple[Any, ...], base_offset: int, committed_end: int) -> None:
         for follower in self._followers:
@@ -163,7 +95,7 @@ class CodeDecisions:
         choices = self._placement(question, next_offset) if kind in _PLACING else None
         answers = [attempt(build.decide, question, next_offset, choices) for build in self._builds]
         decision = answers[0 if baseline_from_us is None or node.now_us < baseline_from_us else -1]
-        self._activity.note(node, question, decision, answers[-1])
+        self._note(question, decision, answers[-1])
         is_divisible = isinstance(decision, DivisibleResult)
         if self._tracer is not None and kind not in _PLACING:  # another placement would use up random numbers
             for flaws, objects, repaired in self._tracer.acting(question, next_offset, decision):
@@ -176,6 +108,25 @@ class CodeDecisions:
             # Kafka's batches end after 10,000 records, which in a large cluster can be anywhere in a result.
             decision.first_batch = self._splits.between(1, len(decision.records) - 1)
         return decision
+
+    def _note(self, question: Question, own: Decision, usual: Decision) -> None:
+        """Count a decision. usual: that of the baseline, or the same one if there is none."""
+        node = self._model.node
+        self._activity.decisions += 1
+        if own is not usual and _compared(own) != _compared(usual):
+            lines = decision_lines(own), decision_lines(usual)
+            difference = DifferentDecision(node.now_us, node.node_id, question_words(question), *lines)
+            self._activity.note_difference(difference, different_objects(own, usual))
+        if isinstance(own, KafkaFault):
+            effect = "stopped" if own.is_fatal else "paused a task" if isinstance(question, Task) else "resigned"
+            self._note_exception(question_words(question), own, usual, effect)
+
+    def _note_exception(self, request: str, own: KafkaFault, usual: Decision | None, effect: str) -> JavaException:
+        frames, is_new = list(map(str, own.frames)), not isinstance(usual, KafkaFault)
+        request = COMMAND_WORDS.get(own.command, request)
+        exception = JavaException(own.time_us, self._model.node.node_id, request, own.message, frames, effect, is_new)
+        self._activity.note_exception(exception)
+        return exception
 
     def _placement(self, question: Question, next_offset: int) -> Choices:
         """Propose the model's random placement, on which scenarios rely, unless the patch is about placement."""

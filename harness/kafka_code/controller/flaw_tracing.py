@@ -6,10 +6,11 @@ without that flaw, and Kafka's code sides with the former. All of them follow th
 
 from collections.abc import Collection, Sequence
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any
 
-from fencepost.harness.kafka_code.comparison import Decision, attempt
-from fencepost.harness.kafka_code.wording import partition_name
+from fencepost.harness.kafka_code.controller.comparison import Decision, attempt
+from fencepost.harness.kafka_code.controller.wording import partition_name
+from fencepost.harness.kafka_code.part import WHOLE_CLUSTER
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.controller.cluster_control import ClusterControl
@@ -23,16 +24,6 @@ from fencepost.model.metadata.leader_election import LeaderElection
 
 #: The components of the model whose place Kafka's classes take.
 REPLACED = (ClusterControl, EligibleIndex, LeaderElection, PartitionChangeBuilder, ReplicationControl)
-#: The object of an exception, after which the controller resigns or stops a task.
-CONTROLLER = "the controller"
-
-
-class Act(NamedTuple):
-    """A flaw's effect on one object, such as "orders-0" or "broker 2"."""
-
-    time_us: int
-    flaw: str
-    object: str
 
 
 @cache
@@ -50,7 +41,7 @@ def _composer(release: str, repaired: frozenset[str]) -> Composer:
 def _effects(decision: Decision) -> dict[tuple[str, str], Any]:
     """Return (object, field) -> the value that a decision gives it. Lists of replicas count as sets."""
     if isinstance(decision, ControllerFault):
-        return {(CONTROLLER, "throws"): True}
+        return {(WHOLE_CLUSTER, "throws"): True}
     if not isinstance(decision, Result):
         return {}
     effects = {}

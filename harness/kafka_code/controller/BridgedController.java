@@ -1,9 +1,10 @@
 package org.apache.kafka.controller;
 
-import static org.apache.kafka.controller.Bridge.JSON;
-import static org.apache.kafka.controller.Bridge.call;
+import static org.apache.kafka.controller.BridgedProcess.JSON;
+import static org.apache.kafka.controller.BridgedProcess.call;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import fencepost.bridge.Bridge;
 import java.nio.ByteBuffer;
 import java.util.*;
 import java.util.function.Supplier;
@@ -194,10 +195,9 @@ final class BridgedController implements Time, ConfigurationValidator {
     }
 
     private Map<String, Object> fault(Throwable e) {
-        var frames = Arrays.stream(e.getStackTrace()).takeWhile(frame -> !frame.getClassName().startsWith(Bridge.class.getName()))
-            .filter(frame -> frame.getModuleName() == null)
-            .map(frame -> Arrays.asList(frame.getFileName(), frame.getMethodName(), frame.getLineNumber())).toList();
-        return Map.of("fault", e.toString(), "frames", frames, "timeUs", nowUs, "command", e == fatal ? fatalCommand : "");
+        Map<String, Object> answer = Bridge.described(e, "org.apache.kafka.controller.Bridged");
+        answer.putAll(Map.of("timeUs", nowUs, "command", e == fatal ? fatalCommand : ""));
+        return answer;
     }
 
     private static Map<String, Object> decided(ControllerResult<?> result, short errorCode, Object response) {

@@ -9,7 +9,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from fencepost.harness.kafka_code.decisions import Choices, KafkaDecisions, KafkaFault, kind_of
+from fencepost.harness.kafka_code.controller.decisions import Choices, KafkaDecisions, KafkaFault, kind_of
 from fencepost.harness.kafka_code.jvm import Jvm
 from fencepost.harness.kafka_code.measurement import MeasuredJvm
 from fencepost.model.configuration.releases import Release
