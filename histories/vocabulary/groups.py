@@ -53,13 +53,15 @@ class Tombstone(GroupEvent):
     of: str | None
     partition: str
     record_offset: int
+    batched_us: int | None = None
 
 
 class OffsetExpired(Tombstone, f="offset-expired"):
     """A committed offset expired.
 
     That happens after offsets.retention.minutes. `of` is the partition for which the offset was committed. `partition`
-    and `record_offset` locate the tombstone in __consumer_offsets.
+    and `record_offset` locate the tombstone in __consumer_offsets. `of` is null for an empty group that has no offsets
+    left. `batched_us` is the time of the decision, if the record has waited in a batch since then.
     """
 
 
@@ -93,11 +95,15 @@ class GroupAssignment(GroupEvent, f="group-assignment"):
 
 
 class GroupMemberRemoved(GroupEvent, f="group-member-removed"):
-    """A member was removed."""
+    """A member was removed.
+
+    `undone` means that it had replaced the static member `restored`, which is back because that write has failed.
+    """
 
     member: str
     instance: str | None
-    why: Literal["left", "session-timeout", "rebalance-timeout", "replaced"]
+    why: Literal["left", "session-timeout", "rebalance-timeout", "replaced", "undone"]
+    restored: str | None = None
     generation: Epoch
 
 
@@ -136,7 +142,8 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     """A coordinator wrote or loaded a group of the consumer protocol.
 
     The event has the state of the whole group. `topics` maps each topic to [topic id, partition count], and `held` maps
-    each partition to the member that holds it. Partitions are named by topic id and index, such as `orders@1f-0`.
+    each partition to the member that holds it. Partitions are named by topic id and index, such as `orders@1f-0`. If
+    `why` is `undo`, the log has refused a batch, and the coordinator has taken back the changes in it.
     """
 
     why: str
@@ -194,7 +201,8 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
 
     In the consumer protocol, `generation` is the member epoch. `assignment` is what a SyncGroup proposes, and
     `protocols` lists the assignors of a JoinGroup. `attached` has the leader epoch and the CRC-32 of the metadata for
-    each offset that has either. A field that the request lacks is left out.
+    each offset that has either. A field that the request lacks is left out. `sequence` numbers the requests of a
+    simulated member.
     """
 
     api: Literal[
@@ -221,6 +229,7 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
     offsets: Mapping[str, int] = EMPTY
     attached: Mapping[str, Sequence[int]] = EMPTY
     retention_us: int | None = None
+    sequence: int | None = None
 
     @property
     def is_deletion(self) -> bool:
@@ -286,6 +295,7 @@ class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
     partition: str = ""
     protocol: str | None = None
     store: str = KAFKA
+    batched_us: int | None = None
     generation: Epoch = -1
     current_generation: Epoch | None = None
     coordinator_epoch: Epoch = -1
@@ -297,6 +307,7 @@ class OffsetCommitAccepted(OffsetsAccepted, f="offset-commit-accepted"):
     `partition` is the group's partition of __consumer_offsets. `record_offsets` maps each consumed partition to the
     offset of its commit record there. If `protocol` is `consumer`, `generation` is a member epoch. If `store` is
     `zookeeper`, the ensemble committed the offsets, and the only other fields are `offsets`, `session` and `zxid`.
+    `batched_us` is as in offset-expired.
     """
 
     session: int = SOME

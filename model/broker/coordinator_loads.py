@@ -23,6 +23,17 @@ from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.records import Record
 
+#: A background thread is busy for one event in BUSY_ONE_IN, for at most BUSY_US.
+BUSY_ONE_IN = 4
+BUSY_US = 1_000_000
+
+
+def busy_handover_us(node: Node, stream: Stream) -> int:
+    """Return how long some work waits for a thread that is sometimes busy."""
+    latencies = node.simulation.latencies
+    delay_us = latencies.sample_us(latencies.queue_latency_us, stream)
+    return delay_us + stream.below(BUSY_US) if stream.chance(1, BUSY_ONE_IN) else delay_us
+
 
 class Shard(Protocol):
     """A coordinator's state for one partition. epoch: the coordinator epoch, which is the partition's leader epoch."""

@@ -12,7 +12,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
-from fencepost.model.broker.groups.coordinator import GroupCoordinator
+from fencepost.model.broker.groups.source import CoordinatorSource
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.record_deletion import delete_records
@@ -104,7 +104,7 @@ class KafkaApis:
         self._described: tuple[int, tuple[int, ...], _Topics] = -1, (), {}
         self.authorizer = composer(Authorizer)(node, config, image)
         self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel, settings or image)
-        self.coordinator = composer(GroupCoordinator)(
+        self.coordinator = composer(CoordinatorSource)().coordinator(
             node, config, self.replica_manager.coordinator_log, image, composer
         )
         self.replica_manager.partition_listeners.append(self.coordinator)

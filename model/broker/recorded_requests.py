@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any
 
 from fencepost.model.broker.groups.classic_state import common_protocols
-from fencepost.model.broker.groups.loader import GroupLoader
 from fencepost.model.broker.groups.member_witness import OnAnswer, watch_former_member
 from fencepost.model.broker.groups.offset_witness import attachments
+from fencepost.model.broker.groups.service import GroupService
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import group, transaction
@@ -70,7 +70,7 @@ class _RecordedReply(ReplyWrapper):
 class RequestRecorder:
     """Numbers the requests of one process."""
 
-    def __init__(self, node: Node, groups: GroupLoader) -> None:
+    def __init__(self, node: Node, groups: GroupService) -> None:
         self._node, self._groups = node, groups
         self._count = 0
 
@@ -119,6 +119,7 @@ def _join(request: group.JoinGroupRequest) -> _Fields:
         "owned": _names(request.owned),
         "session_timeout_us": request.session_timeout_us,
         "rebalance_timeout_us": request.rebalance_timeout_us,
+        **_given(sequence=request.sequence),
     }
 
 
@@ -135,6 +136,7 @@ def _consumer_heartbeat(request: ConsumerGroupHeartbeatRequest) -> _Fields:
         regex=request.regex,
         owned=None if request.owned is None else _names(request.owned),
         rebalance_timeout_us=request.rebalance_timeout_us,
+        sequence=request.sequence,
     )
 
 

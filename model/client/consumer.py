@@ -315,7 +315,10 @@ class Consumer:
             client.skip()
             return
         request, value = member.commit_of(offsets, self.read_epochs, client.principal)
-        request.retention_us = operation.data.retention_us
+        if operation.data.retention_us is not None and not (request.knows_member_epochs or request.instance_id):
+            # Only the versions 2 to 4 have a retention. They lack leader epochs, instance ids and member epochs.
+            request.retention_us = operation.data.retention_us
+            request.offsets = tuple((partition, offset, -1) for partition, offset, _ in request.offsets)
         client.invoke(operation, member.group, value, client.config.default_api_timeout_us)
         client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
 

@@ -5,10 +5,6 @@
 after its partition is loaded.
 """
 
-from collections.abc import Callable
-from typing import Any
-
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic_state import Group
@@ -44,42 +40,7 @@ class GroupCoordinator(TransactionalOffsets):
         super().__init__(node, config, log, image)
         self.membership = composer(GroupMembership)(node, config, self)
         self.consumer_groups = composer(ConsumerGroups)(node, config, image, self, self.membership)
-        self.load_listeners: list[Callable[[GroupPartition], None]] = []
-
-    def describe(self) -> dict[str, Any]:
-        """The groups that are served here, as plain data."""
-        return {
-            group.group_id: {
-                "state": group.state,
-                "members": list(group.members),
-                "generation": group.generation if isinstance(group, Group) else group.metadata.epoch,
-                "coordinator_epoch": shard.epoch,
-                "offsets": {
-                    messages.partition_name(partition): value.offset
-                    for (group_id, partition), value in shard.latest.items()
-                    if group_id == group.group_id
-                },
-            }
-            for shard, group in self.served()
-        }
-
-    def served(self) -> list[tuple[GroupPartition, AnyGroup]]:
-        """Return (offsets partition, group) for every loaded group."""
-        return [
-            (shard, shard.group(name))
-            for shard in self._shards.values()
-            if shard.loaded
-            for name in (*shard.groups, *shard.consumer_groups)
-        ]
-
-    def handle_find_coordinator(self, request: messages.FindCoordinatorRequest, reply: Reply) -> None:
-        """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""
-        topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
-        state = self._image.partitions.get((topic_id, self.partition_of(request.group)))
-        if state is None or state.leader < 0:
-            reply.send(messages.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE))
-        else:
-            reply.send(messages.FindCoordinatorResponse(None, state.leader))
+        self.load_listeners = []
 
     def handle_join_group(self, request: messages.JoinGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)

@@ -14,16 +14,14 @@ high watermark stands still, so from 4.0 on the partition's commits, heartbeats 
 releases refuse the append (CLASSIC-GROUP-COORDINATOR).
 """
 
-from typing import Any
-
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
-from fencepost.model.broker.coordinator_loads import Load, LoadingCoordinator, Unloading
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.coordinator_loads import Load, LoadingCoordinator, Unloading, busy_handover_us
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
-from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
 from fencepost.model.broker.groups.consumer_records import ConsumerKey
+from fencepost.model.broker.groups.group_witness import GroupWitness
 from fencepost.model.broker.groups.offset_witness import Removal, WitnessedLog
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
-from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
+from fencepost.model.broker.groups.service import GroupService
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
@@ -33,10 +31,6 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import GroupResponse
 from fencepost.model.protocol.records import Record
-
-#: A background thread is busy for one event in BUSY_ONE_IN, for at most BUSY_US.
-BUSY_ONE_IN = 4
-BUSY_US = 1_000_000
 
 #: Append errors that the client sees as NOT_COORDINATOR. All others become COORDINATOR_NOT_AVAILABLE.
 _NOT_COORDINATOR = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR)
@@ -50,7 +44,7 @@ def _answer_heartbeat(failure: str | None, error: str | None, reply: Reply) -> N
     reply.send(GroupResponse(failure or error))
 
 
-class GroupLoader(LoadingCoordinator[GroupPartition], Component):
+class GroupLoader(LoadingCoordinator[GroupPartition], GroupService, Component):
     """The partitions of __consumer_offsets that one broker coordinates."""
 
     topic = OFFSETS_TOPIC
@@ -62,6 +56,7 @@ class GroupLoader(LoadingCoordinator[GroupPartition], Component):
         self._config = config
         self._image = image
         self._log = WitnessedLog(node, log, self._shards)
+        self._witness = GroupWitness(node)
         #: partition -> the newest coordinator epoch that was handled
         self._epochs: dict[int, int] = {}
 
@@ -79,9 +74,7 @@ class GroupLoader(LoadingCoordinator[GroupPartition], Component):
                 self._settle(shard, high_watermark)
 
     def _handover_us(self) -> int:
-        latencies = self._node.simulation.latencies
-        delay_us = latencies.sample_us(latencies.queue_latency_us, self._stream)
-        return delay_us + self._stream.below(BUSY_US) if self._stream.chance(1, BUSY_ONE_IN) else delay_us
+        return busy_handover_us(self._node, self._stream)
 
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
@@ -259,56 +252,3 @@ class GroupLoader(LoadingCoordinator[GroupPartition], Component):
             shard.fetches.remove(fetch)
             cancel(fetch.timer)
             fetch.reply.send(fetch.response)
-
-    # --- the partition of a group ---------------------------------------------------------------------------------
-
-    def partition_of(self, group_id: str) -> int:
-        """The partition of __consumer_offsets that a group belongs to."""
-        topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
-        count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
-        return group_partition(group_id, count, self._config.coordinator_hash)
-
-    @property
-    def shards(self) -> list[GroupPartition]:
-        """The partitions that are served or being loaded."""
-        return list(self._shards.values())
-
-    def loaded_shard_of(self, group_id: str, is_share_group: bool = False) -> tuple[GroupPartition | None, str | None]:
-        """Return (the group's partition, None) if it is served here as that type of group, else (None, error)."""
-        shard = self._shards.get(self.partition_of(group_id))
-        if shard is None:
-            return None, errors.NOT_COORDINATOR
-        if group_id in shard.share_groups and shard.loaded and not is_share_group:
-            return None, errors.GROUP_ID_NOT_FOUND
-        return (shard, None) if shard.loaded else (None, errors.COORDINATOR_LOAD_IN_PROGRESS)
-
-    # --- recording the history ------------------------------------------------------------------------------------
-
-    def observe_derived_state(self) -> None:
-        """Record the offsets and groups of all served partitions."""
-        for shard in self._shards.values():
-            self._observe_state(shard)
-
-    def _observe_state(self, shard: GroupPartition, is_just_loaded: bool = False) -> None:
-        """Record a partition's state, unless its log may have changed in a later epoch."""
-        if not shard.loaded or shard.epoch != self._announced.get(shard.index):
-            return
-        self._observe(
-            "derived-state",
-            shard,
-            {
-                "what": "loaded groups" if is_just_loaded else "groups",
-                "offset": shard.high_watermark,
-                "rows": coordinator_rows(shard, is_just_loaded),
-            },
-        )
-        if self._node.simulation.shared(ConsumerProtocolUse).is_used:
-            self._observe("derived-state", shard, {"what": "consumer groups", "rows": consumer_group_rows(shard)})
-        rows, source = instance_rows(shard)
-        if rows or source:
-            self._observe("derived-state", shard, {"what": "static members", "rows": rows, "source": source})
-
-    def _observe(
-        self, f: str, shard: GroupPartition, value: dict[str, Any] | None = None, error: str | None = None
-    ) -> None:
-        self._node.observe(f, f"{OFFSETS_TOPIC}-{shard.index}", value, error, coordinator_epoch=shard.epoch)

@@ -1,8 +1,8 @@
 """The evidence about committed offsets: the records that a group coordinator hands to its log."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 from zlib import crc32
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -10,7 +10,7 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog, Transactional
 from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer_records import GROUP, ConsumerKey
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
-from fencepost.model.broker.groups.partition import GroupPartition, KeyValue
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.consumer_group import CONSUMER
@@ -19,6 +19,19 @@ from fencepost.model.protocol.records import Record
 
 #: The reason that a coordinator gives for a tombstone. The checkers verify it.
 Removal = Literal["expiry", "topic", "offsets", "group"]
+
+
+class Decision(NamedTuple):
+    """Where and when a coordinator has decided to write some records.
+
+    partition, epoch: those of the coordinator. why: of the tombstones.
+    time_us: set if the records may have waited in a batch since then.
+    """
+
+    partition: int
+    epoch: int
+    why: Removal
+    time_us: int | None = None
 
 
 def attachments(commits: Iterable[tuple[TopicPartition, int, str]]) -> dict[str, Any]:
@@ -57,56 +70,86 @@ class WitnessedLog:
         base_offset = self._log.append_records(
             topic, index, records, epoch, *rest, transaction=transaction, needs_min_isr=needs_min_isr
         )
+        shard = self._shards.get(index)
+        decision = Decision(index, shard.epoch if shard else epoch, why)
         if base_offset >= 0:
-            self._record_commits(index, records, base_offset, epoch, transaction)
-        for position, (key, stored) in enumerate(records, base_offset):
-            is_group = isinstance(key, GroupKey) or (isinstance(key, ConsumerKey) and key.table == GROUP)
-            # The record of a group is also removed when the group changes its protocol.
-            if stored is None and (isinstance(key, OffsetKey) or (is_group and why == "group")):
-                self._record_tombstone(index, key, why, position, epoch, rest[-1].error if base_offset < 0 else None)
+            find_group = shard.find_group if shard else dict[str, AnyGroup]().get
+            record_commits(self._node, decision, records, base_offset, find_group, transaction)
+        error = rest[-1].error if base_offset < 0 else None
+        record_tombstones(self._node, decision._replace(epoch=epoch), records, base_offset, error)
         return base_offset
 
-    def _record_tombstone(self, index: int, key: Any, why: Removal, offset: int, epoch: int, error: str | None) -> None:
-        value = {
-            "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None,
-            "partition": f"{OFFSETS_TOPIC}-{index}",
-            "record_offset": offset if error is None else -1,
-        }
-        if why != "expiry":
-            self._node.observe("offset-deleted", key.group, {**value, "why": why}, error, coordinator_epoch=epoch)
-        elif error is None:
-            self._node.observe("offset-expired", key.group, value, coordinator_epoch=epoch)
 
-    def _record_commits(
-        self, index: int, records: list[KeyValue], base_offset: int, epoch: int, transaction: TransactionalWrite | None
-    ) -> None:
-        """Record the offsets of each member, with its group's present state."""
-        commits: dict[tuple[str, str, str | None, int], list[tuple[TopicPartition, OffsetValue, int]]] = {}
-        for position, (key, stored) in enumerate(records, base_offset):
-            if isinstance(key, OffsetKey) and isinstance(stored, OffsetValue):
-                committer = key.group, stored.member_id, stored.instance_id, stored.generation
-                commits.setdefault(committer, []).append((key.partition, stored, position))
-        for (name, member, instance, generation), offsets in commits.items():
-            shard = self._shards.get(index)
-            group = (shard.find_group(name) if shard else None) or Group(name)
-            value: dict[str, Any] = {
-                "member": member,
-                "instance": instance,
-                "current_member_of_instance": None if instance is None else group.static_members.get(instance),
-                "offsets": {partition_name(one): stored.offset for one, stored, _ in offsets},
-                "record_offsets": {partition_name(one): position for one, _, position in offsets},
-                "partition": f"{OFFSETS_TOPIC}-{index}",
-                **attachments((one, stored.leader_epoch, stored.metadata) for one, stored, _ in offsets),
-            }
-            if transaction is not None:
-                value["producer"] = [transaction.producer_id, transaction.producer_epoch]
-            if isinstance(group, ConsumerGroup):
-                value["protocol"] = CONSUMER
-            self._node.observe(
-                "offset-commit-accepted" if transaction is None else "txn-offsets-accepted",
-                name,
-                value,
-                generation=generation,
-                current_generation=group.generation_of(member),
-                coordinator_epoch=shard.epoch if shard else epoch,
-            )
+def record_tombstones(
+    node: Node, decision: Decision, records: Sequence[KeyValue], base_offset: int, error: str | None
+) -> None:
+    """Record the tombstones of offsets and groups among the records. error: that of a refused append."""
+    for position, (key, stored) in enumerate(records, base_offset):
+        if stored is not None:
+            continue
+        if isinstance(key, OffsetKey):
+            _record_tombstone(node, decision, key.group, partition_name(key.partition), position, error)
+        # The record of a group is also removed when the group changes its protocol.
+        elif decision.why in ("group", "expiry") and (
+            isinstance(key, GroupKey) or (isinstance(key, ConsumerKey) and key.table == GROUP)
+        ):
+            _record_tombstone(node, decision, key.group, None, position, error)
+
+
+def _record_tombstone(
+    node: Node, decision: Decision, group: str, of: str | None, offset: int, error: str | None
+) -> None:
+    value = {
+        "of": of,
+        "partition": f"{OFFSETS_TOPIC}-{decision.partition}",
+        "record_offset": offset if error is None else -1,
+        **_earlier(node, decision),
+    }
+    if decision.why != "expiry":
+        node.observe("offset-deleted", group, {**value, "why": decision.why}, error, coordinator_epoch=decision.epoch)
+    elif error is None:
+        node.observe("offset-expired", group, value, coordinator_epoch=decision.epoch)
+
+
+def record_commits(
+    node: Node,
+    decision: Decision,
+    records: Sequence[KeyValue],
+    base_offset: int,
+    find_group: Callable[[str], AnyGroup | None],
+    transaction: TransactionalWrite | None,
+) -> None:
+    """Record each member's offsets among the appended records. find_group: gives a group as the decision saw it."""
+    commits: dict[tuple[str, str, str | None, int], list[tuple[TopicPartition, OffsetValue, int]]] = {}
+    for position, (key, stored) in enumerate(records, base_offset):
+        if isinstance(key, OffsetKey) and isinstance(stored, OffsetValue):
+            committer = key.group, stored.member_id, stored.instance_id, stored.generation
+            commits.setdefault(committer, []).append((key.partition, stored, position))
+    for (name, member, instance, generation), offsets in commits.items():
+        group = find_group(name) or Group(name)
+        value: dict[str, Any] = {
+            "member": member,
+            "instance": instance,
+            "current_member_of_instance": None if instance is None else group.static_members.get(instance),
+            "offsets": {partition_name(one): stored.offset for one, stored, _ in offsets},
+            "record_offsets": {partition_name(one): position for one, _, position in offsets},
+            "partition": f"{OFFSETS_TOPIC}-{decision.partition}",
+            **attachments((one, stored.leader_epoch, stored.metadata) for one, stored, _ in offsets),
+            **_earlier(node, decision),
+        }
+        if transaction is not None:
+            value["producer"] = [transaction.producer_id, transaction.producer_epoch]
+        if isinstance(group, ConsumerGroup):
+            value["protocol"] = CONSUMER
+        node.observe(
+            "offset-commit-accepted" if transaction is None else "txn-offsets-accepted",
+            name,
+            value,
+            generation=generation,
+            current_generation=group.generation_of(member),
+            coordinator_epoch=decision.epoch,
+        )
+
+
+def _earlier(node: Node, decision: Decision) -> dict[str, int]:
+    return {} if decision.time_us is None or decision.time_us == node.now_us else {"batched_us": decision.time_us}

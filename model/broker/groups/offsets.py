@@ -52,12 +52,12 @@ class GroupOffsets(GroupLoader):
             return
         if shard.find_group(request.group) is None and request.generation >= 0:
             error = errors.GROUP_ID_NOT_FOUND if request.knows_member_epochs else errors.ILLEGAL_GENERATION
-            self._refuse_commit(shard, None, request, reply, error)
+            self._refuse_commit(shard, request, reply, error)
             return
         group = shard.group(request.group)
         error = self.commit_error(group, request)
         if error is not None:
-            self._refuse_commit(shard, group, request, reply, error)
+            self._refuse_commit(shard, request, reply, error)
             return
         self.on_member_alive(shard, group, request.member_id)
         self._append_commit(shard, group, request, reply)
@@ -100,25 +100,9 @@ class GroupOffsets(GroupLoader):
     def on_member_alive(self, shard: GroupPartition, group: AnyGroup, member_id: str) -> None:
         """Hook: a valid commit has named this member, which need not exist."""
 
-    def _refuse_commit(
-        self, shard: GroupPartition, group: AnyGroup | None, request: OffsetCommitRequest, reply: Reply, error: str
-    ) -> None:
-        self.observe_refusal(shard, group, request, error)
+    def _refuse_commit(self, shard: GroupPartition, request: OffsetCommitRequest, reply: Reply, error: str) -> None:
+        self._witness.commit_refusal(shard, request, error)
         reply.send(OffsetCommitResponse(error, shard.epoch))
-
-    def observe_refusal(
-        self, shard: GroupPartition, group: AnyGroup | None, request: OffsetCommitRequest, error: str
-    ) -> None:
-        """Record that the group has refused a commit."""
-        self._node.observe(
-            "offset-commit-refused",
-            key=request.group,
-            error=error,
-            value={"member": request.member_id, "instance": request.instance_id},
-            generation=request.generation,
-            current_generation=-1 if group is None else group.generation_of(request.member_id),
-            coordinator_epoch=shard.epoch,
-        )
 
     def commit_records(self, request: OffsetCommitRequest) -> list[KeyValue]:
         """Return the records for the offsets of a commit."""

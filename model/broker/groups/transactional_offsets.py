@@ -97,7 +97,7 @@ class TransactionalOffsets(GroupDeletion):
         )
         error = self.transactional_commit_error(shard.find_group(request.group), commit)
         if error is not None:
-            self.observe_refusal(shard, shard.find_group(request.group), commit, error)
+            self._witness.commit_refusal(shard, commit, error)
             then(error, *args)
             return
         records = self.commit_records(commit)

@@ -8,8 +8,8 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import GroupPartition, Write
+from fencepost.model.broker.groups.service import GroupService
 from fencepost.model.broker.groups.settings import GroupSettings
 from fencepost.model.broker.groups.share_records import ShareGroup, ShareGroupKey, ShareMember
 from fencepost.model.broker.share.assignor import assign
@@ -40,7 +40,7 @@ class ShareMembership:
         node: Node,
         settings: GroupSettings,
         image: MetadataImage,
-        coordinator: GroupCoordinator,
+        coordinator: GroupService,
         persister: Persister,
     ) -> None:
         self._node = node

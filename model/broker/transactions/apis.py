@@ -9,7 +9,7 @@ from typing import Any
 
 from fencepost.histories.group_partitions import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
-from fencepost.model.broker.groups.coordinator import GroupCoordinator
+from fencepost.model.broker.groups.service import GroupService
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import MetadataImage
@@ -31,7 +31,7 @@ class TransactionApis:
         authorizer: Authorizer,
         image: MetadataImage,
         transactions: TransactionCoordinator,
-        groups: GroupCoordinator,
+        groups: GroupService,
     ) -> None:
         self._authorizer = authorizer
         self._image = image

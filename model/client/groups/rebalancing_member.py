@@ -123,7 +123,8 @@ class RebalancingMember(ListeningMember, ClassicMember):
         self._sequence += 1
         self._joined_topics = self.topics
         request.protocols = tuple((name, self._last if name == STICKY else claim) for name in self.settings.assignors)
-        request.owned, request.sequence, request.can_skip_assignment = self.assignment, self._sequence, True
+        request.owned, request.sequence = self.assignment, self._sequence
+        request.can_skip_assignment = self.instance_id is not None  # A dynamic member speaks version 3.
         return request
 
     def _on_refused(self, coordinator: int, error: str, operation: Operation | None) -> None:

@@ -247,7 +247,11 @@ KINDS: dict[str, OperationKind] = {
                 plain_int(0, 2**31 - 1),
                 "Send `offsets` in this generation, as a member that the group has forgotten.",
             ),
-            OperationField("retention_us", time_from(0), "The offsets expire after this time."),
+            OperationField(
+                "retention_us",
+                time_from(0),
+                "The offsets expire after this time. A static or KIP-848 member cannot send it.",
+            ),
             _SECOND,
         ),
         _OF_CONSUMER,

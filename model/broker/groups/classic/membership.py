@@ -175,7 +175,7 @@ class GroupMembership(GroupRebalance):
         self.answer_join(old, JoinGroupResponse(errors.FENCED_INSTANCE_ID))
         self.answer_sync(old, SyncGroupResponse(errors.FENCED_INSTANCE_ID))
         group.replace_static_member(old, new)
-        self.observe_removal(shard, group, old, "replaced")
+        self._witness.removal(shard, group, old.member_id, old.instance_id, "replaced")
         if write is None:
             self._await_join(shard, group, new, reply)
             return

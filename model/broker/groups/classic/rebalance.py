@@ -11,7 +11,6 @@ the timeout for members that never send SyncGroup (their session still expires).
 
 from typing import Protocol
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic_state import (
     COMPLETING_REBALANCE,
     DEAD,
@@ -22,6 +21,7 @@ from fencepost.model.broker.groups.classic_state import (
     Member,
     elect_protocol,
 )
+from fencepost.model.broker.groups.group_witness import GroupWitness
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -49,6 +49,7 @@ class GroupRebalance:
         self._node = node
         self._config = config
         self._log = log
+        self._witness = GroupWitness(node)
 
     # --- sessions -------------------------------------------------------------------------------------------------
 
@@ -69,20 +70,10 @@ class GroupRebalance:
             member.timer = self._node.schedule(left_us, self._check_session, shard, group, member)
         else:
             silent_us = self._node.now_us - member.heard_us
-            self._observe_timeout(shard, group, member, "session", silent_us, member.session_timeout_us)
+            self._witness.expiry(
+                shard, group.group_id, member.member_id, "session", silent_us, member.session_timeout_us
+            )
             self.remove_member(shard, group, member, "session-timeout")
-
-    def _observe_timeout(
-        self, shard: GroupPartition, group: Group, member: Member, timer: str, waited_us: int, timeout_us: int
-    ) -> None:
-        value = {
-            "member": member.member_id,
-            "timer": timer,
-            "waited_us": waited_us,
-            "timeout_us": timeout_us,
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-        }
-        self._node.observe("group-member-expired", key=group.group_id, value=value)
 
     def is_awaiting_response(self, member: Member) -> bool:
         """Return whether the member waits for a JoinGroup or SyncGroup response; it needs no heartbeats then."""
@@ -93,22 +84,11 @@ class GroupRebalance:
         self.answer_join(member, JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
         self.answer_sync(member, SyncGroupResponse(errors.UNKNOWN_MEMBER_ID))
         group.remove(member)
-        self.observe_removal(shard, group, member, why)
+        self._witness.removal(shard, group, member.member_id, member.instance_id, why)
         if group.state == PREPARING_REBALANCE:
             self.complete_join_if_all_joined(shard, group)
         else:
             self.prepare_rebalance(shard, group)
-
-    def observe_removal(self, shard: GroupPartition, group: Group, member: Member, why: str) -> None:
-        """Record that the member was removed, and so may no longer commit."""
-        value = {"member": member.member_id, "instance": member.instance_id, "why": why}
-        self._node.observe(
-            "group-member-removed",
-            key=group.group_id,
-            value=value,
-            generation=group.generation,
-            coordinator_epoch=shard.epoch,
-        )
 
     # --- answering ------------------------------------------------------------------------------------------------
 
@@ -188,7 +168,9 @@ class GroupRebalance:
         waited_us = self._node.now_us - group.rebalance_began_us if group.state == PREPARING_REBALANCE else 0
         for member in replaced:
             group.remove(member)
-            self._observe_timeout(shard, group, member, "rebalance", waited_us, member.rebalance_timeout_us)
+            self._witness.expiry(
+                shard, group.group_id, member.member_id, "rebalance", waited_us, member.rebalance_timeout_us
+            )
         if group.members and not group.elect_joined_leader():
             self._observe_expelled(shard, group, replaced)
             self._wait_for_members(shard, group)
@@ -205,23 +187,12 @@ class GroupRebalance:
 
     def _observe_expelled(self, shard: GroupPartition, group: Group, members: list[Member]) -> None:
         for member in members:
-            self.observe_removal(shard, group, member, "session-timeout")
+            self._witness.removal(shard, group, member.member_id, member.instance_id, "session-timeout")
 
     def _begin_generation(self, shard: GroupPartition, group: Group, replaced: list[str]) -> None:
         group.state = COMPLETING_REBALANCE
         group.protocol_name = elect_protocol(member.protocols for member in group.members.values())
-        value = {
-            "members": {member.member_id: member.instance_id for member in group.members.values()},
-            "leader": group.leader_id,
-            "replaced": replaced,
-        }
-        self._node.observe(
-            "group-generation",
-            key=group.group_id,
-            value=value,
-            generation=group.generation,
-            coordinator_epoch=shard.epoch,
-        )
+        self._witness.generation(shard, group, replaced)
         for member in group.members.values():
             self.answer_join(member, self.join_response(shard, group, member))
             self.begin_session(shard, group, member)
@@ -268,17 +239,7 @@ class GroupRebalance:
             member = group.members.get(persisted.member_id)
             if member is not None:
                 member.assignment, member.opaque_assignment = persisted.assignment, persisted.opaque_assignment
-        names = {
-            member.member_id: [f"{topic}-{index}" for topic, index in member.assignment]
-            for member in group.members.values()
-        }
-        self._node.observe(
-            "group-assignment",
-            key=group.group_id,
-            value={"assignment": names},
-            generation=group.generation,
-            coordinator_epoch=shard.epoch,
-        )
+        self._witness.assignment(shard, group)
         for member in group.members.values():
             if member.awaiting_sync is not None:
                 self.begin_session(shard, group, member)

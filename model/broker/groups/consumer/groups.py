@@ -105,7 +105,7 @@ class ConsumerGroups(ConsumerHeartbeats):
         if not write.refused and not is_downgraded:
             self.hear_from(shard, group, member_id, request.sequence)
             self.set_rebalance_timer(shard, group, member_id, True)
-            self.observe_group(shard, group, "join", member_id)
+            self._witness.consumer_group(shard, group, "join", member_id)
         response = JoinGroupResponse(
             None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0]
         )
@@ -141,7 +141,7 @@ class ConsumerGroups(ConsumerHeartbeats):
         reply: Reply,
     ) -> None:
         if error is None:
-            self.observe_answer(shard, group_id, response.member_id, response.generation, write)
+            self._witness.epoch_sent(shard, group_id, response.member_id, response.generation, write.end_offset)
         reply.send(response if error is None else JoinGroupResponse(error))
 
     # --- SyncGroup, Heartbeat and LeaveGroup ----------------------------------------------------------------------

@@ -32,7 +32,7 @@ from fencepost.model.protocol.consumer_group import (
     ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,
 )
-from fencepost.model.protocol.group import CONSUMER_PROTOCOL_TYPE, partition_name
+from fencepost.model.protocol.group import CONSUMER_PROTOCOL_TYPE
 
 
 class ConsumerHeartbeats(ConsumerMembership):
@@ -71,7 +71,7 @@ class ConsumerHeartbeats(ConsumerMembership):
             change = self._new_group(shard, request.group)
         error = errors.GROUP_ID_NOT_FOUND if change is None else self._heartbeat_error(change.group, member_id, request)
         if change is None or error is not None:
-            self._observe_refusal(shard, group, request, error, reply)
+            self._witness.heartbeat_refusal(shard, request, error, reply.peer)
             reply.send(ConsumerGroupHeartbeatResponse(error))
         elif request.member_epoch < 0:
             response = ConsumerGroupHeartbeatResponse(None, member_id, request.member_epoch)
@@ -206,7 +206,7 @@ class ConsumerHeartbeats(ConsumerMembership):
             self.set_rebalance_timer(shard, group, member_id, is_revoking)
             self._node.at_point("coordinator.rebalancing" if is_revoking else "coordinator.assignment-appended")
         if change.records:
-            self.observe_group(shard, group, why, member_id)
+            self._witness.consumer_group(shard, group, why, member_id)
         if group.metadata.epoch != group_epoch:
             self._node.at_point("coordinator.rebalanced")
         has_assignment = is_full or current.partitions != before.partitions
@@ -235,7 +235,7 @@ class ConsumerHeartbeats(ConsumerMembership):
         if not write.refused:
             group.sessions[member_id].sequence = group.current[member_id].sequence
             self.set_rebalance_timer(shard, group, member_id, False)
-            self.observe_group(shard, group, "static leave", member_id)
+            self._witness.consumer_group(shard, group, "static leave", member_id)
         return write
 
     def _answer(
@@ -249,28 +249,8 @@ class ConsumerHeartbeats(ConsumerMembership):
         reply: Reply,
     ) -> None:
         if error is None and is_news:
-            self.observe_answer(shard, group_id, response.member_id or "", response.member_epoch, write)
+            self._witness.epoch_sent(shard, group_id, response.member_id or "", response.member_epoch, write.end_offset)
         reply.send(response if error is None else ConsumerGroupHeartbeatResponse(error))
-
-    def _observe_refusal(
-        self,
-        shard: GroupPartition,
-        group: ConsumerGroup | None,
-        request: ConsumerGroupHeartbeatRequest,
-        error: str | None,
-        reply: Reply,
-    ) -> None:
-        owned = None if request.owned is None else list(map(partition_name, request.owned))
-        value = {"member": request.member_id, "instance": request.instance_id, "owned": owned, "from": reply.peer}
-        self._node.observe(
-            "member-refused",
-            key=request.group,
-            value=value,
-            error=error,
-            member_epoch=request.member_epoch,
-            current_member_epoch=-1 if group is None else group.generation_of(request.member_id),
-            coordinator_epoch=shard.epoch,
-        )
 
 
 def _updated(member: MemberMetadata, request: ConsumerGroupHeartbeatRequest) -> MemberMetadata:

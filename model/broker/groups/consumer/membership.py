@@ -11,14 +11,14 @@ late request if it has a `sequence`. That is written with each full request, bec
 from collections import Counter
 from typing import Any
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups import consumer_records as records
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic_state import PREPARING_REBALANCE, STABLE
 from fencepost.model.broker.groups.consumer.conversion import downgraded_value
 from fencepost.model.broker.groups.consumer.reconciliation import Owned, reconciled
-from fencepost.model.broker.groups.consumer.store import ConsumerGroupLog, ConsumerGroupStore, GroupChange, group_facts
+from fencepost.model.broker.groups.consumer.store import ConsumerGroupLog, ConsumerGroupStore, GroupChange
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup, Session, subscribed_topics
+from fencepost.model.broker.groups.group_witness import group_facts
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -164,7 +164,7 @@ class ConsumerMembership(ConsumerGroupStore):
         if not write.refused:
             self.on_removed(shard, group, member_id, instance_id, why)
             if not is_downgraded:
-                self.observe_group(shard, group, "removal", member_id)
+                self._witness.consumer_group(shard, group, "removal", member_id)
             self._node.at_point("coordinator.rebalanced")
         return write
 
@@ -178,14 +178,7 @@ class ConsumerMembership(ConsumerGroupStore):
         """End the session of a member whose removal was appended, and record the removal."""
         if member_id in group.sessions:
             group.sessions.pop(member_id).end()
-        value = {"member": member_id, "instance": instance_id, "why": why}
-        self._node.observe(
-            "group-member-removed",
-            key=group.group_id,
-            value=value,
-            generation=group.metadata.epoch,
-            coordinator_epoch=shard.epoch,
-        )
+        self._witness.removal(shard, group, member_id, instance_id, why)
 
     def can_downgrade(self, group: ConsumerGroup, member_id: str) -> bool:
         """Return whether the group has members, and all but this one use the classic protocol."""
@@ -220,7 +213,7 @@ class ConsumerMembership(ConsumerGroupStore):
         for session in group.sessions.values():
             session.end()
         del shard.consumer_groups[group.group_id]
-        self.observe_group(shard, group, why, None, facts)
+        self._witness.consumer_group(shard, group, why, None, facts)
 
     # --- timers ---------------------------------------------------------------------------------------------------
 
@@ -292,14 +285,7 @@ class ConsumerMembership(ConsumerGroupStore):
         """Remove a member whose timer has expired. Return False if the log refuses."""
         if self.remove_member(shard, group, member_id, f"{timer}-timeout").refused:
             return False
-        value = {
-            "member": member_id,
-            "timer": timer,
-            "waited_us": self._node.now_us - since_us,
-            "timeout_us": timeout_us,
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-        }
-        self._node.observe("group-member-expired", key=group.group_id, value=value)
+        self._witness.expiry(shard, group.group_id, member_id, timer, self._node.now_us - since_us, timeout_us)
         return True
 
     # --- loading and unloading ------------------------------------------------------------------------------------
@@ -308,7 +294,7 @@ class ConsumerMembership(ConsumerGroupStore):
         """Give each member a whole session, and a whole rebalance timeout if it is revoking."""
         for group in shard.consumer_groups.values():
             group.complete_members()
-            self.observe_group(shard, group, "load", None)
+            self._witness.consumer_group(shard, group, "load", None)
             for member_id in group.members:
                 self.begin_session(shard, group, member_id)
                 self.set_rebalance_timer(shard, group, member_id, self.is_revoking(group.current[member_id]))

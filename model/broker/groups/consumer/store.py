@@ -8,9 +8,9 @@ A load must accept what compaction leaves: tombstones of unknown rows, any recor
 
 from typing import Any, Protocol
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.consumer_records import CURRENT, GROUP, MEMBER, ConsumerKey, CurrentAssignment
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
+from fencepost.model.broker.groups.group_witness import GroupWitness
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.settings import GroupSettings
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -18,8 +18,6 @@ from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
-from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
-from fencepost.model.protocol.group import partition_name
 
 _NOTHING = CurrentAssignment()
 
@@ -63,6 +61,7 @@ class ConsumerGroupStore(Component):
         self._config = config
         self._image = image
         self._log = log
+        self._witness = GroupWitness(node)
         self._settings = GroupSettings(config, image)
 
     # --- replaying ------------------------------------------------------------------------------------------------
@@ -132,61 +131,3 @@ class ConsumerGroupStore(Component):
         if write.refused:
             self.undo(change)
         return write
-
-    # --- recording the history ------------------------------------------------------------------------------------
-
-    def observe_group(
-        self,
-        shard: GroupPartition,
-        group: ConsumerGroup,
-        why: str,
-        member_id: str | None,
-        facts: dict[str, Any] | None = None,
-    ) -> None:
-        """Record the whole group, or these `group_facts`. member_id: the member whose request or timer changed it."""
-        value = {
-            "why": why,
-            "member": member_id,
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-            **(facts or group_facts(group)),
-        }
-        self._node.observe(
-            "consumer-group-changed",
-            key=group.group_id,
-            value=value,
-            group_epoch=group.metadata.epoch,
-            assignment_epoch=group.target_epoch.epoch,
-            coordinator_epoch=shard.epoch,
-        )
-
-    def observe_answer(self, shard: GroupPartition, group_id: str, member_id: str, epoch: int, write: Write) -> None:
-        """Record that a member gets an epoch or an assignment that rests on the log up to the end of `write`."""
-        value = {"member": member_id, "partition": f"{OFFSETS_TOPIC}-{shard.index}", "end_offset": write.end_offset}
-        self._node.observe(
-            "member-epoch-sent", key=group_id, value=value, member_epoch=epoch, coordinator_epoch=shard.epoch
-        )
-
-
-def group_facts(group: ConsumerGroup) -> dict[str, Any]:
-    """Return the group as plain data."""
-    return {
-        "state": group.state,
-        "topics": {topic.name: [topic.topic_id, topic.partitions] for topic in group.metadata.topics},
-        "members": {member: _member_facts(group, member) for member in sorted(group.members)},
-        "held": {partition_name(partition): member for partition, member in sorted(group.held.items())},
-    }
-
-
-def _member_facts(group: ConsumerGroup, member_id: str) -> dict[str, Any]:
-    member, current = group.members[member_id], group.current.get(member_id, _NOTHING)
-    return {
-        "epoch": current.epoch,
-        "previous_epoch": current.previous_epoch,
-        "state": current.state,
-        "protocol": CLASSIC if member.classic else CONSUMER,
-        "instance": member.instance_id,
-        "topics": group.topics_of(member_id),
-        "target": list(map(partition_name, group.target_of(member_id))),
-        "assigned": list(map(partition_name, current.partitions)),
-        "revoking": list(map(partition_name, dict(current.revoking))),
-    }
