@@ -26,7 +26,7 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationRequest,
     BrokerRegistrationResponse,
 )
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
 
 STARTING = "STARTING"
 RECOVERY = "RECOVERY"
@@ -63,7 +63,7 @@ class BrokerLifecycle:
         self,
         node: Node,
         config: KafkaConfig,
-        raft: RaftReplica,
+        raft: Replica,
         owner: LifecycleOwner,
         metadata_offset: Callable[[], int],
     ) -> None:

@@ -18,7 +18,7 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import NO_LEADER_CHANGE, WITHOUT_METADATA, PartitionChangeRecord, PartitionRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
 
 _LOG_DIRECTORY = "log-directory"
 
@@ -37,7 +37,7 @@ class MetadataLoader:
         self,
         node: Node,
         config: KafkaConfig,
-        raft: RaftReplica,
+        raft: Replica,
         image: MetadataImage,
         publisher: MetadataPublisher,
         delta_class: type[MetadataDelta] = MetadataDelta,

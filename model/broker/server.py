@@ -22,7 +22,7 @@ from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.state_rows import observe_image
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
 
 #: How a broker ends: by a clean shutdown; like a crash, because it had not finished starting; by a registration
 #: timeout.
@@ -37,7 +37,7 @@ class BrokerServer(KafkaApis):
         node: Node,
         config: KafkaConfig,
         composer: Composer,
-        raft: RaftReplica,
+        raft: Replica,
         on_end: Callable[[str], None],
     ) -> None:
         retry_us = config.controller_channel_retry_timeout_us

@@ -15,7 +15,7 @@ from fencepost.model.controller.partition_change import PartitionChangeBuilder
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.procedures.nodes import ConfiguredReplica
 from fencepost.model.procedures.storage_tool import StorageTool
-from fencepost.model.raft.core import UNATTACHED
+from fencepost.model.raft.base import UNATTACHED
 from fencepost.model.raft.replica import RaftReplica
 
 

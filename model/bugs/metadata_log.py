@@ -10,7 +10,7 @@ from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.delta import MetadataDelta
 from fencepost.model.metadata.records import ConfigRecord, RemoveTopicRecord, TopicRecord
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
-from fencepost.model.raft.core import LEADER
+from fencepost.model.raft.base import LEADER
 from fencepost.model.raft.replica import RaftReplica
 
 

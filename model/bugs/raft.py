@@ -2,7 +2,8 @@
 
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
-from fencepost.model.raft.core import LEADER, ElectionState, Role
+from fencepost.model.raft.base import LEADER, ElectionState
+from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
 
 

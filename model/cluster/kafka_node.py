@@ -12,7 +12,8 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import Voter, VoterSet
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
+from fencepost.model.raft.replica import ReplicaSource
 from fencepost.model.raft.voters import Membership, format_directory, formatted
 
 #: How long a process lives on after its last message, so that the message leaves the host.
@@ -47,7 +48,7 @@ class KafkaNode(Node):
         self.is_controller = is_controller
         self.is_broker = is_broker
         self._directories = 0
-        self.raft: RaftReplica | None = None
+        self.raft: Replica | None = None
         self.controller: QuorumController | None = None
         self.broker: BrokerServer | None = None
 
@@ -58,7 +59,8 @@ class KafkaNode(Node):
 
     def on_start(self) -> None:
         """Build the components from disk and start them."""
-        raft = self.raft = self.composer(RaftReplica)(self, self.config, tuple(self.controllers), self._membership())
+        replica_class = self.composer(ReplicaSource)().replica_class(self.composer)
+        raft = self.raft = replica_class(self, self.config, tuple(self.controllers), self._membership())
         if self.is_controller:
             self.controller = self.composer(QuorumController)(self, self.config, raft, self.composer)
         if self.is_broker:
@@ -71,7 +73,7 @@ class KafkaNode(Node):
         if self.broker is not None:
             self.broker.start()
 
-    def add_components(self, raft: RaftReplica) -> None:
+    def add_components(self, raft: Replica) -> None:
         """Register further listeners of the quorum. Only a migration has any."""
 
     @property

@@ -35,7 +35,7 @@ from fencepost.model.protocol.controller import (
     EnvelopeRequest,
 )
 from fencepost.model.protocol.raft import Voter
-from fencepost.model.raft.core import LEADER
+from fencepost.model.raft.base import LEADER
 from fencepost.model.raft.listener import MetadataQuorum
 
 #: The operations that the Raft replica answers.

@@ -49,7 +49,7 @@ from fencepost.model.protocol.controller import (
     AdminResponse,
 )
 from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId
-from fencepost.model.raft.leader import NotLeaderError
+from fencepost.model.raft.base import NotLeaderError
 from fencepost.model.raft.listener import MetadataQuorum
 
 #: metadata.version 4.0-IV3.

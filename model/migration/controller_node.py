@@ -14,7 +14,7 @@ from fencepost.model.metadata.records import MIGRATION, POST_MIGRATION
 from fencepost.model.migration.controller import MigratingController
 from fencepost.model.migration.driver import MigrationDriver
 from fencepost.model.protocol.raft import SnapshotId
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
@@ -26,7 +26,7 @@ class DriverMetadata(MetadataLoader):
         self,
         node: Node,
         config: KafkaConfig,
-        raft: RaftReplica,
+        raft: Replica,
         image: MetadataImage,
         driver: MigrationDriver,
     ) -> None:
@@ -81,7 +81,7 @@ class MigrationControllerNode(KafkaNode):
         if not self.is_removed:
             super().start()
 
-    def add_components(self, raft: RaftReplica) -> None:
+    def add_components(self, raft: Replica) -> None:
         assert self.controller is not None
         self.controller.is_migration_enabled = self.is_migration_enabled
         if self.is_migration_enabled:

@@ -21,6 +21,7 @@ from fencepost.model.migration.guarded_admin import GUARDED
 from fencepost.model.migration.hybrid_requests import HybridControlRequests
 from fencepost.model.migration.quorum_registration import QuorumRegistration
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
+from fencepost.model.raft.base import Replica
 from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_broker.lifecycle import ZkBrokerLifecycle
@@ -51,7 +52,7 @@ class HybridBrokerServer(ZkBrokerServer):
         zookeeper: ZooKeeperConfig,
         composer: Composer,
         servers: tuple[int, ...],
-        raft: RaftReplica,
+        raft: Replica,
         chroot: str = "",
     ) -> None:
         self._registration: QuorumRegistration | None = None

@@ -15,7 +15,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.records import RegisterBrokerRecord
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
-from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.base import Replica
 
 
 class ZkBrokerRegistration(BrokerLifecycle):
@@ -43,7 +43,7 @@ class QuorumRegistration:
         node: Node,
         config: KafkaConfig,
         composer: Composer,
-        raft: RaftReplica,
+        raft: Replica,
         incarnation_id: str,
         on_registered: Callable[[], None],
         on_ended: Callable[[], None],

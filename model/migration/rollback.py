@@ -14,7 +14,7 @@ from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.mixed_cluster import MixedCluster
 from fencepost.model.protocol.zookeeper import SetDataOp
-from fencepost.model.raft.core import ElectionState
+from fencepost.model.raft.base import ElectionState
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import DataTree
 

@@ -12,7 +12,7 @@ from fencepost.model.procedures.hosts import Hosts
 from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.settings import ROLES, SERVERS, VOTERS, listed_ids
 from fencepost.model.procedures.steps import Condition
-from fencepost.model.raft.core import FOLLOWER, LEADER
+from fencepost.model.raft.base import FOLLOWER, LEADER
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.server import ZooKeeperServer
 

@@ -10,7 +10,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.procedures.nodes import ConfiguredReplica, KRaftProcess
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import raft as messages
-from fencepost.model.raft.core import LEADER
+from fencepost.model.raft.base import LEADER
 from fencepost.model.raft.metadata_log import make_batch
 from fencepost.model.raft.voters import Membership, formatted
 

@@ -81,8 +81,18 @@ class SnapshotId(NamedTuple):
     epoch: ReportedEpoch
 
 
+class RaftMessage:
+    """A request or a response between replicas.
+
+    encoded: the whole message, if its sender is not the model's replica. The fields then only describe it.
+    """
+
+    __slots__ = ("encoded",)
+    encoded: str
+
+
 @dataclass(slots=True)
-class VoteRequest:
+class VoteRequest(RaftMessage):
     """Vote (52), with PreVote of version 2."""
 
     candidate_epoch: QuorumEpoch
@@ -95,7 +105,7 @@ class VoteRequest:
 
 
 @dataclass(slots=True)
-class VoteResponse:
+class VoteResponse(RaftMessage):
     """The response to Vote. `leader_id` and `leader_epoch` are the latest that the voter knows."""
 
     error: str | None
@@ -105,7 +115,7 @@ class VoteResponse:
 
 
 @dataclass(slots=True)
-class BeginQuorumEpochRequest:
+class BeginQuorumEpochRequest(RaftMessage):
     """BeginQuorumEpoch (53)."""
 
     leader_id: int
@@ -115,7 +125,7 @@ class BeginQuorumEpochRequest:
 
 
 @dataclass(slots=True)
-class EndQuorumEpochRequest:
+class EndQuorumEpochRequest(RaftMessage):
     """EndQuorumEpoch (54); successors are ordered by descending fetch offset."""
 
     leader_id: int
@@ -124,7 +134,7 @@ class EndQuorumEpochRequest:
 
 
 @dataclass(slots=True)
-class QuorumEpochResponse:
+class QuorumEpochResponse(RaftMessage):
     """The response to BeginQuorumEpoch, EndQuorumEpoch and UpdateRaftVoter."""
 
     error: str | None
@@ -133,7 +143,7 @@ class QuorumEpochResponse:
 
 
 @dataclass(slots=True)
-class RaftFetchRequest:
+class RaftFetchRequest(RaftMessage):
     """Fetch (1) of __cluster_metadata by a voter or observer."""
 
     replica_id: int
@@ -145,7 +155,7 @@ class RaftFetchRequest:
 
 
 @dataclass(slots=True)
-class RaftFetchResponse:
+class RaftFetchResponse(RaftMessage):
     """Records, a diverging (epoch, exclusive end offset), or the id of a snapshot to download first."""
 
     error: str | None
@@ -158,7 +168,7 @@ class RaftFetchResponse:
 
 
 @dataclass(slots=True)
-class FetchSnapshotRequest:
+class FetchSnapshotRequest(RaftMessage):
     """FetchSnapshot (59); positions count the image's entries, not bytes."""
 
     replica_id: int
@@ -170,7 +180,7 @@ class FetchSnapshotRequest:
 
 
 @dataclass(slots=True)
-class FetchSnapshotResponse:
+class FetchSnapshotResponse(RaftMessage):
     """One chunk of a snapshot. `size` is the number of entries in the whole snapshot, and `voters` its voter set."""
 
     error: str | None
@@ -184,17 +194,17 @@ class FetchSnapshotResponse:
 
 
 @dataclass(slots=True)
-class ApiVersionsRequest:
+class ApiVersionsRequest(RaftMessage):
     """ApiVersions (18): the leader probes a replica before it adds it as a voter. All support every kraft.version."""
 
 
 @dataclass(slots=True)
-class ApiVersionsResponse:
+class ApiVersionsResponse(RaftMessage):
     error: str | None = None
 
 
 @dataclass(slots=True)
-class UpdateVoterRequest:
+class UpdateVoterRequest(RaftMessage):
     """UpdateRaftVoter (82): a voter reports its new address."""
 
     current_leader_epoch: QuorumEpoch

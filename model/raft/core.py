@@ -1,4 +1,4 @@
-"""The base class of a Raft replica: durable election state, state transitions, voter set and listeners.
+"""The core of the model's Raft replica: state transitions, who may stand for election, and listeners.
 
 States and transitions follow QuorumState in Kafka 4.0. A durable transition writes and syncs the quorum-state file
 before it takes effect in memory. Prospective and Resigned exist only in memory. The Raft thread does nothing else
@@ -10,39 +10,19 @@ small method that returns a decision, so that a known bug can override it.
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.kernel.boundary import witnessed
-from fencepost.model.kernel.component import Component
 from fencepost.model.kernel.fencing_checks import fencing_check
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import Voter, VoterSet
+from fencepost.model.protocol.raft import Voter
+from fencepost.model.raft.base import CANDIDATE, CHANNEL, FOLLOWER, LEADER, RESIGNED, UNATTACHED, ElectionState, Replica
 from fencepost.model.raft.listener import ListenerProgress, RaftListener
-from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
-from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership, format_voters
-from fencepost.model.raft.witness import RaftWitness
-
-LEADER = "leader"
-FOLLOWER = "follower"
-CANDIDATE = "candidate"
-PROSPECTIVE = "prospective"
-UNATTACHED = "unattached"
-RESIGNED = "resigned"
-
-CHANNEL = "raft"
+from fencepost.model.raft.voters import Membership
 
 Then = Callable[..., None]
-
-
-class ElectionState(NamedTuple):
-    """The content of the quorum-state file."""
-
-    leader_id: int | None = None
-    leader_epoch: int = 0
-    voted_id: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,90 +35,17 @@ class Role:
     voted_id: int | None
 
 
-def _move_high_watermark(replica: "ReplicaCore", offset: int | None) -> None:
-    if offset is not None:
-        replica.witness.record_high_watermark(offset)
-    replica._high_watermark = offset
+class ReplicaCore(Replica):
+    """The transitions between states, and the decisions that all roles share."""
 
-
-class ReplicaCore(Component):
-    """The state that all roles share, and the transitions between states.
-
-    voter_set: the latest voter set in the log, committed or not. If the log has none, the voters from the configuration
-    or the formatted disk (see the module `voters`).
-    voters: the node ids of `voter_set`, ascending.
-    state, epoch, leader_id, voted_id: the in-memory values. A resigned replica is still `leader_id` of its epoch.
-    high_watermark: all records below it are known to be committed. None after a restart.
-    may_join: this replica can be added as a voter while it runs. True for controllers of a dynamic quorum.
-    has_moved: the voter set has an outdated address for this replica.
-    """
-
-    # Python's fast access to attributes ends at 30 in `__dict__`, and the roles add their own.
-    __slots__ = (
-        "__dict__",
-        "_election_file",
-        "_epoch",
-        "_has_fetched",
-        "_high_watermark",
-        "_initial_voters",
-        "_leader_id",
-        "_listeners",
-        "_node",
-        "_random",
-        "_shutting_down",
-        "_state",
-        "_timer",
-        "_transitions",
-        "_voted_id",
-        "_voters_by_id",
-        "config",
-        "has_moved",
-        "is_voter",
-        "log",
-        "may_join",
-        "membership",
-        "node",
-        "node_id",
-        "other_voters",
-        "own",
-        "thread",
-        "voter_set",
-        "voters",
-        "witness",
-    )
-
-    voter_set: VoterSet
-    voters: tuple[int, ...]
-    other_voters: tuple[int, ...]
-    is_voter: bool
-    state: str = witnessed("state")
-    epoch: int = witnessed("epoch")
-    leader_id: int | None = witnessed("leader_id")
-    voted_id: int | None = witnessed("voted_id")
-    high_watermark: int | None = witnessed("high_watermark", _move_high_watermark)
+    __slots__ = ("_has_fetched", "_listeners", "_shutting_down", "_timer", "_transitions", "thread")
 
     def __init__(
         self, node: Node, config: KafkaConfig, voters: tuple[int, ...], membership: Membership | None = None
     ) -> None:
-        self.node = self._node = node
-        self.config = config
-        self.node_id = node.node_id
-        self.membership = membership
-        self.own = Voter(node.node_id) if membership is None or membership.own is None else membership.own
-        self.may_join = membership is not None and membership.own is not None
+        super().__init__(node, config, voters, membership)
         self.thread = RaftThread(node, self._poll)
-        self.log = MetadataLog(node.disk)
-        self._initial_voters = (
-            tuple(Voter(voter) for voter in sorted(voters)) if membership is None else membership.initial_voters
-        )
-        self._load_voter_set()
-        self._election_file = node.disk.cell("quorum-state", ElectionState())
-        self._state, self._leader_id, self._voted_id = UNATTACHED, None, None
-        self._epoch = max(self._election_file.value.leader_epoch, self.log.last_epoch)
-        self._high_watermark: int | None = None
-        self.witness = self.log.witness = self.log.snapshots.witness = RaftWitness(node, self, self._election_file)
         self._timer = Deadline(self.thread, self._on_timer)
-        self._random = node.simulation.streams(f"raft {node.node_id}")
         self._listeners: list[ListenerProgress] = []
         self._shutting_down = False
         #: Whether a fetch from the leader has succeeded since the replica entered its current state.
@@ -147,7 +54,6 @@ class ReplicaCore(Component):
         self._transitions = 0
 
     def register(self, listener: RaftListener) -> None:
-        """Add a listener for commits and leader changes. Call this before `start`."""
         self._listeners.append(ListenerProgress(listener))
 
     # --- hooks of the roles ---------------------------------------------------------------------------------------
@@ -172,40 +78,7 @@ class ReplicaCore(Component):
         """Start a new fetch loop after a transition, if the new state fetches."""
         raise NotImplementedError
 
-    def _on_voters_changed(self, before: VoterSet) -> None:
-        """Called after the voter set has changed."""
-
     # --- the voters -----------------------------------------------------------------------------------------------
-
-    def latest_voter_set(self) -> VoterSet:
-        """Return the latest voter set in the log, even if uncommitted (Raft thesis, 4.1), or else the initial one."""
-        latest = self.log.voters.latest
-        return self._initial_voters if latest is None else latest.voters
-
-    def _load_voter_set(self) -> None:
-        self.voter_set = self.latest_voter_set()
-        self._voters_by_id = {voter.node_id: voter for voter in self.voter_set}
-        self.voters = tuple(self._voters_by_id)
-        self.is_voter = self.is_voter_replica(self.node_id, self.own.directory_id)
-        self.other_voters = tuple(voter for voter in self.voters if voter != self.node_id)
-        self.has_moved = self.membership is not None and self.is_voter and self.own not in self.voter_set
-
-    def _refresh_voters(self) -> None:
-        """Update the voter set after an append or a truncation."""
-        before = self.voter_set
-        if self.latest_voter_set() is not before:
-            self._load_voter_set()
-            self._observe_voters()
-            self._on_voters_changed(before)
-            self.node.at_point("raft.voters-changed")
-
-    def is_voter_replica(self, node_id: int, directory_id: str | None) -> bool:
-        """Return whether a replica is a voter.
-
-        A node with a new directory id is not the same voter, because it has lost its votes and its log (KIP-853).
-        """
-        voter = self._voters_by_id.get(node_id)
-        return voter is not None and voter.directory_id in (None, directory_id)
 
     def _voter(self, node_id: int) -> Voter:
         return self._voters_by_id[node_id]
@@ -380,10 +253,8 @@ class ReplicaCore(Component):
         """The empty continuation."""
 
     def _fail(self, reason: str) -> None:
-        """Record a fatal error and kill the process, as Kafka's fault handler does."""
-        self.node.observe("raft-fatal", value={"reason": reason}, leader_epoch=self.epoch)
         self.thread.stop()
-        self.node.schedule(0, self.node.kill)
+        super()._fail(reason)
 
     # --- the high watermark ---------------------------------------------------------------------------------------
 
@@ -393,26 +264,3 @@ class ReplicaCore(Component):
         max_records = self.config.raft_max_fetch_records
         for progress in self._listeners:
             progress.advance(self.log, high_watermark, max_records)
-
-    # --- recording the history ------------------------------------------------------------------------------------
-
-    def reports_voters(self) -> bool:
-        """Return whether the history needs its voter set. That of a static quorum is in the header."""
-        return self.may_join
-
-    def _observe_voters(self) -> None:
-        if self.reports_voters():
-            latest = self.log.voters.latest
-            value = {
-                "voters": [list(voter) for voter in self.voter_set],
-                "own": list(self.own),
-                "offset": BOOTSTRAP_OFFSET if latest is None else latest.offset,
-            }
-            self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
-
-    def observe_derived_state(self) -> None:
-        """Record the log's epoch index and the voter set in use, and what a scan of the log gives for them."""
-        rows, source = self.log.index_rows(), self.log.scanned_rows()
-        if "voters" in source:
-            rows["voters in use"], source["voters in use"] = format_voters(self.voter_set), source["voters"]
-        self.node.observe("derived-state", value={"what": "metadata log index", "rows": rows, "source": source})

@@ -18,18 +18,8 @@ from fencepost.model.protocol.raft import (
     VoteRequest,
     VoteResponse,
 )
-from fencepost.model.raft.core import (
-    CANDIDATE,
-    FOLLOWER,
-    LEADER,
-    PROSPECTIVE,
-    RESIGNED,
-    UNATTACHED,
-    ElectionState,
-    ReplicaCore,
-    Role,
-    Then,
-)
+from fencepost.model.raft.base import CANDIDATE, FOLLOWER, LEADER, PROSPECTIVE, RESIGNED, UNATTACHED, ElectionState
+from fencepost.model.raft.core import ReplicaCore, Role, Then
 
 
 class VoteCount:

@@ -23,7 +23,8 @@ from fencepost.model.protocol.raft import (
     SnapshotId,
     UpdateVoterRequest,
 )
-from fencepost.model.raft.core import CHANNEL, FOLLOWER, UNATTACHED, ReplicaCore
+from fencepost.model.raft.base import CHANNEL, FOLLOWER, UNATTACHED
+from fencepost.model.raft.core import ReplicaCore
 from fencepost.model.raft.snapshots import Snapshot
 
 READY, IN_FLIGHT, BACKING_OFF = range(3)

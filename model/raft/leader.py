@@ -17,14 +17,11 @@ from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import raft as messages
-from fencepost.model.raft.core import LEADER, Role
+from fencepost.model.raft.base import LEADER, NotLeaderError
+from fencepost.model.raft.core import Role
 from fencepost.model.raft.election import ElectionRole
 from fencepost.model.raft.metadata_log import EpochEnd, make_batch
 from fencepost.model.raft.thread import Deadline
-
-
-class NotLeaderError(Exception):
-    """The replica is not the leader of the epoch in which it was asked to append."""
 
 
 class ParkedFetch:
@@ -113,11 +110,6 @@ class LeaderRole(ElectionRole):
     _check_quorum: Deadline
     _begin_epoch: Deadline
     _parked: dict[ParkedFetch, None]
-
-    @property
-    def is_leader(self) -> bool:
-        """Whether this replica believes that it is the leader."""
-        return self.state == LEADER
 
     @property
     def voter_end_offsets(self) -> dict[int, int]:

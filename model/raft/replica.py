@@ -20,22 +20,20 @@ from functools import partial
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import raft as messages
-from fencepost.model.raft.core import CANDIDATE, FOLLOWER, LEADER, RESIGNED, UNATTACHED
+from fencepost.model.raft.base import CANDIDATE, FOLLOWER, LEADER, RESIGNED, UNATTACHED, Replica
 from fencepost.model.raft.follower import READY, FollowerRole
-from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.snapshots import Snapshot
 from fencepost.model.raft.thread import Deadline
 from fencepost.model.raft.voter_changes import VoterChanges
 from fencepost.model.raft.voters import Membership
 
-__all__ = ["NotLeaderError", "RaftReplica"]
-
 
 class RaftReplica(VoterChanges, FollowerRole):
-    """The interface of the replica for its node and its listeners. Each process start creates a new instance."""
+    """The model's own Raft client. Each process start creates a new instance."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, voters: tuple[int, ...], membership: Membership | None = None
@@ -53,38 +51,6 @@ class RaftReplica(VoterChanges, FollowerRole):
         node.handlers[messages.FetchSnapshotRequest] = partial(self.thread.run, self._take_snapshot_request)
         node.handlers[messages.ApiVersionsRequest] = self._handle_api_versions
         node.handlers[messages.UpdateVoterRequest] = self._handle_update_voter
-
-    # --- public state ---------------------------------------------------------------------------------------------
-
-    @property
-    def log_start_offset(self) -> int:
-        return self.log.start_offset
-
-    @property
-    def log_end_offset(self) -> int:
-        """The log end offset, without batches that are still lingering (see `next_offset`)."""
-        return self.log.file.end_offset
-
-    @property
-    def latest_snapshot_id(self) -> messages.SnapshotId | None:
-        """The latest durable snapshot."""
-        return self.log.snapshots.latest_id
-
-    def describe(self) -> dict[str, Any]:
-        """Return the replica's state as plain data."""
-        latest = self.latest_snapshot_id
-        return {
-            "state": self.state,
-            "epoch": self.epoch,
-            "leader": self.leader_id,
-            "voted": self.voted_id,
-            "voter": self.is_voter,
-            "high_watermark": self.high_watermark,
-            "log_start_offset": self.log.start_offset,
-            "log_end_offset": self.log.end_offset,
-            "synced_end_offset": self.log.synced_end_offset,
-            "latest_snapshot": None if latest is None else list(latest),
-        }
 
     # --- lifecycle ------------------------------------------------------------------------------------------------
 
@@ -237,3 +203,10 @@ class RaftReplica(VoterChanges, FollowerRole):
             request,
             reply,
         )
+
+
+class ReplicaSource:
+    """Chooses the implementation of a node's `Replica`. A run replaces the model's through a variant of this class."""
+
+    def replica_class(self, composer: Composer) -> type[Replica]:
+        return composer(RaftReplica)

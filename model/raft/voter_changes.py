@@ -23,7 +23,7 @@ from typing import Any
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import raft as messages
-from fencepost.model.raft.core import LEADER
+from fencepost.model.raft.base import LEADER
 from fencepost.model.raft.leader import LeaderRole
 from fencepost.model.raft.metadata_log import make_batch
 

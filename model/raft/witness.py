@@ -23,7 +23,7 @@ from fencepost.model.raft.metadata_log import LOG_FILE
 
 
 class RaftWitness(StateWitness):
-    """Watches a `ReplicaCore` and its log. Only the logs of voters, and of those that can become one, are recorded."""
+    """Watches a `Replica` and its log. Only the logs of voters, and of those that can become one, are recorded."""
 
     def __init__(self, node: Node, replica: Any, election_file: Cell[Any]) -> None:
         super().__init__(node)

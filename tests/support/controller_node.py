@@ -24,7 +24,7 @@ from fencepost.model.protocol.controller import (
     EnvelopeRequest,
 )
 from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId
-from fencepost.model.raft.leader import NotLeaderError
+from fencepost.model.raft.base import NotLeaderError
 from fencepost.model.raft.listener import RaftListener
 
 #: Kafka's ratios with a session of 9 s, and no task that interferes with a script.

@@ -12,7 +12,8 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Latencies, Simulation
 from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch, SnapshotId, Voter
-from fencepost.model.raft.replica import NotLeaderError, RaftReplica
+from fencepost.model.raft.base import NotLeaderError
+from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.raft.voters import Membership, format_directory, formatted
 
 MS = 1_000

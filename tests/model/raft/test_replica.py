@@ -15,9 +15,8 @@ from fencepost.model.protocol.raft import (
     SnapshotId,
     VoteRequest,
 )
-from fencepost.model.raft.core import ElectionState
+from fencepost.model.raft.base import ElectionState, NotLeaderError
 from fencepost.model.raft.metadata_log import LOG_FILE, make_batch
-from fencepost.model.raft.replica import NotLeaderError
 
 
 @pytest.fixture
