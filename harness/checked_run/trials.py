@@ -11,6 +11,7 @@ from typing import NamedTuple, Self
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.checked_run.triggers import triggered_flaws
 from fencepost.harness.checked_run.variants import as_extra_run, timings_of
 from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.analysis.baseline.measures import measured
@@ -130,15 +131,17 @@ def _trial(run: CheckedExecution, result: RunResult) -> Trial:
     """Summarise a run. What other extra runs have put into its header is no crash of its own."""
     gaps, acts = [gap for gap in result.gaps if list(gap) not in run.header.plugin_gaps], run.execution.acts
     crashes = (gap.message for gap in gaps if gap.kind.reported in (GapKind.CRASH, GapKind.COMMAND_FAILED))
+    violations = violations_of(result.results)
     return Trial(
         as_extra_run(result.spec),
         result.verdict,
         crash=next(crashes, None),
         is_whole=run.execution.finished and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
-        violations=violations_of(result.results),
+        violations=violations,
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
         acted=tuple(flaw for flaw in run.spec.flaws or () if acts and any(map(acts.get, all_entries()[flaw].patches))),
+        triggered=triggered_flaws(run, violations),
         differs=False,
     )
 

@@ -32,6 +32,7 @@ class CodeActivity:
     """The account of one run. The simulation shares it among its nodes.
 
     differences: the time of each decision in which the patch differed from its baseline, with the affected objects.
+    has_diverged: a part with its own state has differed, so its later differences are not known.
     acts: those of known flaws, if the run traces them.
     missed_stop: the first exception that would have ended a process, and that the history does not show.
     queues: for each controller, what runs the calls that its process has queued.
@@ -40,6 +41,7 @@ class CodeActivity:
     def __init__(self) -> None:
         self.decisions = 0
         self.differences: list[tuple[int, set[str]]] = []
+        self.has_diverged = False
         self.acts: list[Act] = []
         self.missed_stop: JavaException | None = None
         self.queues: dict[int, Callable[[], None]] = {}

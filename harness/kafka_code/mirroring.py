@@ -56,6 +56,7 @@ class MirroredObject:
             if "waits" in usual:
                 self._usual.reply(None)
             self._usual, words = None, self._wording
+            self._activity.has_diverged = True
             lines = words.answer_lines(answer), words.answer_lines(usual)
             where = self._node.now_us, self._node.node_id, words.input_words(self._input)
             self._activity.note_difference(DifferentDecision(*where, *lines, words.role), {WHOLE_CLUSTER})

@@ -10,11 +10,15 @@ WHOLE_CLUSTER = "the cluster"
 
 
 class Act(NamedTuple):
-    """A known flaw's effect or trigger on one object, such as "orders-0", "broker 2" or a group."""
+    """A known flaw's effect or trigger on one object, such as "orders-0", "broker 2" or a group.
+
+    until_us: the end of the time in which it can explain a violation; None if its effect can last.
+    """
 
     time_us: int
     flaw: str
     object: str
+    until_us: int | None = None
 
 
 class BridgedPart(NamedTuple):

@@ -132,3 +132,9 @@ def composer_with(
         options = [f"--bug {bug_id}" for bug_id in bug_ids] + (["--as-released"] if flaws else [])
         raise InputError(f"{' '.join(options)}: cannot be switched on together: {error}") from None
     return composer
+
+
+def is_known_for(flaw: str, rule: str) -> bool:
+    """Return whether the catalogue says that a flaw can break a rule."""
+    bug = all_entries()[flaw]
+    return rule in bug.rules + bug.also

@@ -23,13 +23,7 @@ from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
 from fencepost.histories.partition_names import topic_of
-from fencepost.model.bugs.catalogue import all_entries
-
-
-def is_known_for(flaw: str, rule: str) -> bool:
-    """Return whether the catalogue says that a flaw can break a rule."""
-    bug = all_entries()[flaw]
-    return rule in bug.rules + bug.also
+from fencepost.model.bugs.catalogue import is_known_for
 
 
 class FlawSearch:
@@ -100,6 +94,8 @@ class FlawSearch:
             return False
         from_us, until_us = acts[-1].time_us, self._violations[subject][-1].time_us
         later = (one for time_us, objects in differences if from_us <= time_us <= until_us for one in objects)
+        if self._activity.has_diverged:
+            return subject in self._usual
         return (
             subject in self._usual
             or (is_known_for(acts[-1].flaw, rule) and not self._concerns(subject, later))

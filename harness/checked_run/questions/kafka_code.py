@@ -6,6 +6,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
+from fencepost.harness.checked_run.questions.triggered_flaws import ask_about_triggers
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.kafka_code.jvm import BridgeError
@@ -41,6 +42,8 @@ def ask_about_kafka_code(run: CheckedExecution, trials: Trials, acts: Sequence[A
             if unpatched is not None:
                 harms = {one.rule for one in violations_of(run.results) if is_guarantee(one)}
                 flaws = unless_only_patch_harms(run.spec, trials, flaws, harms)
+            for subject, found in ask_about_triggers(run, trials).items():
+                flaws[subject] = flaws[subject] or found
         unclear = [one for one in own if flaws[one] is None or (unpatched and unpatched.answer(one) is Answer.OPEN)]
         findings = findings._replace(unclear=_rules(unclear))
         if run.spec.has_patch:
@@ -51,7 +54,7 @@ def ask_about_kafka_code(run: CheckedExecution, trials: Trials, acts: Sequence[A
         run.leave_open(GapKind.COMMAND_FAILED, f"the patch throws where its baseline does not: {new.message}")
     elif missed := activity.missed_stop:
         run.leave_open(
-            GapKind.COMMAND_FAILED, f"Kafka's code would have stopped controller {missed.node}: {missed.message}"
+            GapKind.COMMAND_FAILED, f"Kafka's code would have stopped {missed.role} {missed.node}: {missed.message}"
         )
     run.header.kafka_findings = findings.to_data()
     return flaws

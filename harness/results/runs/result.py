@@ -83,7 +83,7 @@ class RunResult:
     rules_without_change: for a failure with a plugin's change, the rules that the same spec breaks without the change.
     violations_without_change: for a failure with a change or a patch, the violations of its baseline.
     figures: with a plugin's change, each measure of the run without it and of this one, such as `lost_records`.
-    controller_flaws: with Kafka's own code, the known flaws of its controller behind each (rule, key).
+    controller_flaws: with Kafka's own code, the known flaws of that code behind each (rule, key).
     flaws_by_subject: the flaws behind each (rule, key) that was traced; empty if none explains it, and None if open.
     """
 

@@ -27,6 +27,7 @@ class Trial:
     violations, counts: the first few violations of each rule, and the number of all.
     compared: the rules that were checked.
     acted: the flaws whose code has made a difference.
+    triggered: the flaws of Kafka's own code whose triggers precede the violations of a subject.
     differs: its history lacks an event of the examined run.
     measures: those of a baseline.
     """
@@ -39,6 +40,7 @@ class Trial:
     counts: Mapping[str, int] = field(default_factory=dict)
     compared: frozenset[str] = frozenset()
     acted: tuple[str, ...] = ()
+    triggered: Mapping[Subject, tuple[str, ...]] = field(default_factory=dict)
     differs: bool = True
     measures: Mapping[Measure, int] = field(default_factory=dict)
 

@@ -18,7 +18,6 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.questions.controller_flaws import is_known_for
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
 from fencepost.harness.checked_run.trials import Trials, fewest
 from fencepost.harness.checked_run.variants import with_flaws, without_flaws
@@ -33,7 +32,7 @@ from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError
-from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.catalogue import all_entries, is_known_for
 
 #: After each of these numbers of runs, the shrinking ends if a single known cause is found.
 _SHRINKING_RUNS = (15, 40, 100)

@@ -1,0 +1,40 @@
+"""A trigger explains only the violations that follow it on its object."""
+
+import pytest
+
+from fencepost.harness.checked_run.triggers import explained_by
+from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.results.violations.reported import ReportedViolation
+
+FLAW, RULE = "STATIC-SELF-FENCE", "NoSpuriousMemberFencing"
+TRIGGER = Act(100, FLAW, "billing", until_us=200)
+
+
+def violation(time_us, group="billing", rule=RULE):
+    return ReportedViolation(rule, "checker", "message", time_us, key=group)
+
+
+@pytest.mark.parametrize("time_us", [100, 200])
+def test_a_known_harm_after_the_trigger_is_explained(time_us):
+    assert explained_by([TRIGGER], [violation(time_us)], []) == {(RULE, "billing"): (FLAW,)}
+
+
+@pytest.mark.parametrize(
+    "violations",
+    [
+        [violation(99)],
+        [violation(201)],
+        [violation(150, "audit")],
+        [violation(150, rule="CommittedOffsetReadable")],
+        [violation(150), violation(201)],
+    ],
+    ids=["before", "too late", "another group", "another rule", "one of two"],
+)
+def test_anything_else_is_not(violations):
+    assert explained_by([TRIGGER], violations, []) == {}
+
+
+def test_a_known_harm_brings_other_violations_of_its_group_with_it():
+    others = [violation(160, group, "GroupResponseIsTrue") for group in ("billing", "audit")]
+    explained = explained_by([TRIGGER], [violation(150), *others], [])
+    assert list(explained) == [(RULE, "billing"), ("GroupResponseIsTrue", "billing")]
