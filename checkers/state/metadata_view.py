@@ -479,3 +479,8 @@ class MetadataView(EventRouter):
 
 def _merged(given: Any, before: tuple[int, ...]) -> tuple[int, ...]:
     return before if given is None else tuple(given)
+
+
+def max_batch_records(header: Header) -> int:
+    """Return the number of records above which a KRaft controller writes an operation in several batches."""
+    return int(header.properties.get("fencepost.controller.max.records.per.batch", 10_000))

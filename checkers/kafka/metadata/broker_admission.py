@@ -23,6 +23,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.metadata_view import max_batch_records
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -76,9 +77,7 @@ class BrokerAdmission(BaseChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        properties = header.properties
-        #: An operation with more records than this is written in several batches.
-        self._max_batch_records = int(properties.get("fencepost.controller.max.records.per.batch", 10_000))
+        self._max_batch_records = max_batch_records(header)
         self._session_us = int(header.timing.get("broker_session_timeout_us", 0))
         #: (controller, broker in controlled shutdown) -> (last offset of its removal from the ISRs, event index)
         self._shutdowns: dict[tuple[int | None, int], tuple[int, int]] = {}

@@ -16,6 +16,7 @@ wall clock, so the rule holds during every fault. A plugin's change may decide o
 cleanly.
 
 *NoFencedBrokerInIsr.* Example: broker 3 restarts and registers as fenced, but the ISR stays {1, 2, 3} (KAFKA-18106).
+A controlled shutdown that fills a batch goes on in the next one, and is checked there.
 
 *UncleanReplicaExcluded.* Example: leader 1 proposes broker 3 with broker epoch 20, and the proposal is delayed. Broker
 3 loses its disk and registers with epoch 31. Then the controller commits the proposal (KIP-903). Or: broker 3 loses
@@ -40,7 +41,7 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM,
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state.change_decisions import REMOVE_FOLLOWER, public_instead
-from fencepost.checkers.state.metadata_view import PartitionChange, identity
+from fencepost.checkers.state.metadata_view import PartitionChange, identity, max_batch_records
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -150,6 +151,9 @@ class IsrMembership(BaseChecker):
         self._leaders: dict[tuple[str, int], ev.LeaderStart] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
         self._proposals: dict[tuple[str, int, int], list[ev.IsrProposed]] = {}
+        self._max_batch_records = max_batch_records(header)
+        #: broker -> the controller epoch in which its controlled shutdown may go on in the next batch
+        self._leaving: dict[int, int] = {}
 
     @property
     def _with_zookeeper(self) -> bool:
@@ -275,6 +279,9 @@ class IsrMembership(BaseChecker):
             return
         names = dict.fromkeys(change.partition for change in changes.partitions)
         brokers = dict.fromkeys(change.broker for change in changes.brokers)
+        brokers.update({broker: None for broker, epoch in self._leaving.items() if epoch == event.leader_epoch})
+        is_full = len(event.records) >= self._max_batch_records
+        self._leaving = {broker: event.leader_epoch for broker in brokers if is_full and self._is_shutting_down(broker)}
         for broker in brokers:
             names.update(dict.fromkeys(self.state.metadata.in_isr_of(broker)))
         for name in names:
@@ -351,6 +358,10 @@ class IsrMembership(BaseChecker):
                 key=key,
             )
 
+    def _is_shutting_down(self, node: int) -> bool:
+        broker = self.state.metadata.brokers.get(node)
+        return broker is not None and not broker.eligible and not broker.fenced
+
     def _check_none_fenced(self, name: str, event: Event) -> None:
         view = self.state.metadata
         state = view.partitions.get(name)
@@ -361,7 +372,7 @@ class IsrMembership(BaseChecker):
         self.compared(FENCED)
         for node in state.isr:
             broker = view.brokers.get(node)
-            if not view.was_registered(node) or (broker is not None and broker.eligible):
+            if not view.was_registered(node) or (broker is not None and broker.eligible) or node in self._leaving:
                 continue
             epoch = -1 if broker is None else broker.broker_epoch
             if self.is_new(FENCED, name, node, epoch):

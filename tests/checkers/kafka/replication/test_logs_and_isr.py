@@ -383,6 +383,17 @@ def test_a_broker_that_is_shutting_down_or_unregistered_is_in_no_isr() -> None:
     assert "is not registered" in history.message("NoFencedBrokerInIsr")
 
 
+@pytest.mark.parametrize(("limit", "isr", "broken"), [(2, (1, 2), False), (2, (1, 2, 3), True), (3, (1, 2), True)])
+def test_only_a_shutdown_that_fills_its_batch_may_end_in_the_next(
+    limit: int, isr: tuple[int, ...], broken: bool
+) -> None:
+    history = led(properties={"fencepost.controller.max.records.per.batch": str(limit)})
+    shutdown = {"broker_id": 3, "broker_epoch": 2, "fenced": None, "in_controlled_shutdown": True}
+    history.commit(("BrokerRegistrationChangeRecord", shutdown), history.change((1, 2, 3), 1))
+    history.commit(history.change(isr, 1))
+    assert ("NoFencedBrokerInIsr" in history.rules()) is broken
+
+
 @pytest.mark.parametrize("stale", [True, False])
 def test_a_proposal_that_meant_an_earlier_incarnation_is_not_committed(stale: bool) -> None:
     history = PartitionHistory(isr=(1, 2))
