@@ -32,6 +32,7 @@ class FaultTiming:
     coordinators_percent: the share of the general schedules that hit only coordinators and their clients.
     unreached: the failpoints and types of message that the run's settings rule out.
     stressed: the protocols of the run's features.
+    length_percent: the run's duration, in percent of the default one.
     """
 
     begin_us: int
@@ -50,6 +51,7 @@ class FaultTiming:
     coordinators_percent: int = 0
     unreached: tuple[str, ...] = ()
     stressed: tuple[Stressed, ...] = ()
+    length_percent: int = 100
 
     @property
     def side(self) -> Mode:
@@ -65,6 +67,10 @@ class FaultTiming:
     def has_transactions(self) -> bool:
         """Whether the workload has transactions."""
         return any(partition.startswith(TRANSACTIONS_TOPIC) for partition in self.partitions)
+
+    def scaled(self, count: int) -> int:
+        """Return how many episodes this run gets for so many in the default duration. A shorter run gets as many."""
+        return max(count, count * self.length_percent // 100)
 
     def normalized(self) -> "FaultTiming":
         """Return a copy whose timeouts are ordered as in Kafka's defaults, so that they form valid ranges.

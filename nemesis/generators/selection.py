@@ -244,7 +244,7 @@ def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault
     return [
         fault
         for entry, count in registry.LATE_REQUESTS
-        for _ in range(count)
+        for _ in range(timing.scaled(count))
         for fault in replace(swarm, entries=[(entry, 1)]).episode(rng.between(timing.begin_us, middle_us))[0]
     ]
 
@@ -252,9 +252,10 @@ def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault
 def generate_episodes(
     rng: RandomSource, timing: FaultTiming, episodes: Sequence[tuple[registry.Entry, GroupOf]]
 ) -> list[Fault]:
-    """Return each episode once, in its group. They begin in the first half of the faults."""
+    """Return each episode in its group, once for each default duration. They begin in the first half of the faults."""
     swarm, middle_us = _swarm_of(rng, timing, ALL), (timing.begin_us + timing.end_us) // 2
     swarms = [replace(swarm, entries=[(entry, 1)], groups=[(group, 1)]) for entry, group in episodes]
+    swarms *= timing.scaled(1)
     return [fault for one in swarms for fault in one.episode(rng.between(timing.begin_us, middle_us))[0]]
 
 

@@ -118,11 +118,11 @@ class Swarm:
         return [fault if fault.name in used else replace(fault, name=None) for fault in faults], end_us
 
     def scattered(self, count: int) -> list[Fault]:
-        """Return this many episodes at random times. They may overlap."""
+        """Return this many episodes for each default duration, at random times. They may overlap."""
         timing = self.timing
         return [
             fault
-            for _ in range(count)
+            for _ in range(timing.scaled(count))
             for fault in self.episode(self.rng.between(timing.begin_us, timing.end_us - 1))[0]
         ]
 

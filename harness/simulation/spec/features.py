@@ -15,7 +15,8 @@ from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import Stressed
 from fencepost.nemesis.generators.registry import ROUND, SINGLE_SEED
-from fencepost.nemesis.generators.themes import Theme, theme_of
+from fencepost.nemesis.generators.role_episodes import WITH_TRANSACTIONS, WITH_VOTER_CHANGES
+from fencepost.nemesis.generators.themes import PERIOD, Theme
 from fencepost.nemesis.kinds.store import STORE_KINDS
 
 
@@ -84,6 +85,9 @@ _ONE_IN: dict[str, dict[Feature, int]] = {
     | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
     "migration": _IN_EVERY_MODE | {Feature.TRANSACTIONS: 6, Feature.ROLLBACK: 3},
 }
+#: The feature that a seed always has, by its place in the period of the themes.
+_OF_THEMES = {Theme.PRODUCER.value: Feature.TRANSACTIONS}
+_OF_ROLE_SEEDS = {WITH_TRANSACTIONS: Feature.TRANSACTIONS, WITH_VOTER_CHANGES: Feature.VOTER_CHANGES}
 VOTER_KINDS = ("add-controller", "remove-controller", "move-controller")
 _STALLS = ("late-timers", "full-queue")
 _KINDS: dict[str, dict[Feature, tuple[str, ...]]] = {
@@ -117,7 +121,8 @@ def features_of(mode: Mode, seed: int) -> list[Feature]:
         feature
         for feature, one_in in _ONE_IN[mode].items()
         if Stream(place // one_in, feature.name).below(one_in) == place % one_in
-        or (feature == Feature.TRANSACTIONS and theme_of(seed) == Theme.PRODUCER)
+        or (feature == _OF_THEMES.get(seed % PERIOD))
+        or (feature == _OF_ROLE_SEEDS.get(seed % PERIOD) and mode != "migration")
     ]
 
 

@@ -23,6 +23,7 @@ from fencepost.harness.simulation.spec.setting_ranges import (
     COMPACTION_RANGES,
     CONSUMER_RANGES,
     ENSEMBLE_RANGES,
+    ENSEMBLE_SNAPSHOT_RANGES,
     ENSEMBLE_WORK_RANGES,
     ID_EXPIRY_RANGES,
     IMPATIENT_CONSUMER_RANGES,
@@ -38,6 +39,7 @@ from fencepost.harness.simulation.spec.setting_ranges import (
     SHARE_VALUES,
     SINGLE_COPY_VALUES,
     SMALL_RANGES,
+    SNAPSHOT_RANGES,
     THEME_SETTINGS,
     TIERING_VALUES,
     TOMBSTONE_RANGES,
@@ -52,6 +54,7 @@ from fencepost.harness.simulation.spec.spec import (
     ON_ZOOKEEPER,
     RunSpec,
     config_of,
+    has_role_episodes,
     theme_in,
     uses_share_groups,
     uses_tiered_topics,
@@ -226,7 +229,7 @@ def expires_offsets(spec: RunSpec) -> bool:
 
 def _is_fragile(spec: RunSpec) -> bool:
     # These may cause an outage, which Kafka does not survive with such settings.
-    if functions_in(spec.plugins, "fault") or theme_in(spec):
+    if functions_in(spec.plugins, "fault") or theme_in(spec) or has_role_episodes(spec):
         return False
     return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
 
@@ -273,6 +276,8 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     if spec.mode in ON_ZOOKEEPER and Feature.SLOW_WORK in features_of(spec.mode, spec.seed):
         ensemble |= random_settings(rng, ENSEMBLE_WORK_RANGES, 1)
+    if spec.mode == "zk" and has_role_episodes(spec):
+        ensemble |= random_settings(Stream(spec.seed, "snapshots"), ENSEMBLE_SNAPSHOT_RANGES, 1)
     has_old_consumers = bool(consumer_config_with(spec.bugs, spec.mode, spec.consumer_config))  # before Kafka 0.9
     if not has_old_consumers:
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
@@ -359,7 +364,9 @@ def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
         servers |= random_values(Stream(spec.seed, "tiering"), TIERING_VALUES, 2) | {TIERED_BROKERS: "true"}
     if Feature.SLOW_WORK in features:
         servers |= random_settings(Stream(spec.seed, "work"), WORK_RANGES, 1, needed)
-    if Feature.CHANGED_SETTINGS in features:
+    if spec.mode == "kraft" and has_role_episodes(spec):
+        servers |= random_settings(Stream(spec.seed, "snapshots"), SNAPSHOT_RANGES, 1, needed)
+    if Feature.CHANGED_SETTINGS in features or has_role_episodes(spec):
         servers |= random_settings(Stream(spec.seed, "log tasks"), LOG_TASK_RANGES, 1, needed)
     if Feature.RETENTION in features:
         retention = Stream(spec.seed, "retention")

@@ -53,8 +53,9 @@ from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.core.targets import members, wanted_count
 from fencepost.nemesis.generators.registry import SINGLE_SEED
+from fencepost.nemesis.generators.role_episodes import ROLE_SEEDS
 from fencepost.nemesis.generators.selection import ALL, use_of
-from fencepost.nemesis.generators.themes import LEAST_NODES, Theme, is_selected, theme_of
+from fencepost.nemesis.generators.themes import LEAST_NODES, PERIOD, Theme, is_selected, theme_of
 from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
@@ -149,12 +150,8 @@ class RunSpec:
         if self.plugins:
             self._load_plugins()
         object.__setattr__(self, "duration_us", as_us(self.duration_us))
-        if not self.duration_us and self.procedure is not None:
-            object.__setattr__(self, "duration_us", _PROCEDURE_LIMIT_US)
         if not self.duration_us:
-            is_generated = self.faults is None and self.workload is None
-            is_short = is_generated and self.mode != "migration" and self.profile in _SHORT_TIMES
-            object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
+            object.__setattr__(self, "duration_us", default_duration_us(self))
 
     def _load_plugins(self) -> None:
         """Replace paths by `Plugin` objects, and take over their rules and the names of their faults."""
@@ -314,6 +311,15 @@ def plugin_info(spec: RunSpec, name: str) -> RunInfo:
     return RunInfo(random, spec.mode, spec.shape.broker_ids(), spec.shape.clients, spec.duration_us)
 
 
+def default_duration_us(spec: RunSpec) -> int:
+    """Return the length of the spec's fault phase if none is given."""
+    if spec.procedure is not None:
+        return _PROCEDURE_LIMIT_US
+    is_generated = spec.faults is None and spec.workload is None
+    is_short = is_generated and spec.mode != "migration" and spec.profile in _SHORT_TIMES
+    return GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US
+
+
 def names_own_workload(spec: RunSpec) -> bool:
     """Return whether `workload_kind` is a file or a plugin's workload."""
     return spec.workload_kind not in ("", *WORKLOADS)
@@ -328,6 +334,13 @@ def theme_in(spec: RunSpec) -> Theme | None:
     if theme == Theme.CONTROLLER and spec.mode == "kraft" and spec.shape.controllers < LEAST_NODES:
         return None
     return theme if is_selected(theme, spec.draw_from, spec.mode) else None
+
+
+def has_role_episodes(spec: RunSpec) -> bool:
+    """Return whether the seed begins with role episodes. They take risks that the user's own cluster may not have."""
+    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None and spec.draws_cluster
+    is_default = ALL in spec.draw_from.split(",") and not names_own_workload(spec)
+    return is_generated and is_default and spec.mode != "migration" and spec.seed % PERIOD in ROLE_SEEDS
 
 
 def uses_transactions(spec: RunSpec) -> bool:

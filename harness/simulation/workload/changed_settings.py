@@ -47,6 +47,15 @@ class SettingChanges:
             changes += self._changes(levels, DYNAMIC_VALUES[name])
         return changes
 
+    def of_broker(self, key: str) -> Operations:
+        """Return a value for most of the defaults of one broker or of all, without times and clients."""
+        change = Op("alter-broker-config", key=key)
+        return [
+            change | Op(name=MODELLED_OF_TOPICS[name], value=random_value(self._rng, values))
+            for name, values in DYNAMIC_VALUES.items()
+            if self._rng.chance(3, 4)
+        ]
+
     def restored_retention(self, changes: Operations) -> Operations:
         """Return the removals, at the heal, of the limits of retention that these changes give to all brokers.
 

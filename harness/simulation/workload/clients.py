@@ -1,8 +1,8 @@
 """Generate the operations of the clients from the seed.
 
-By default 6 clients share 20 operations per second on 3 topics with 2 partitions each. Client 0 creates the topics.
-Clients 0 to 2 form one consumer group. In the other group, 3 and 4 are static members and 5 is dynamic. All clients
-produce, mostly with acks=all, read committed offsets and do some administration.
+By default 6 clients share 20 operations per second on 3 topics with 2 partitions each. More clients make proportionally
+more. Client 0 creates the topics. Clients 0 to 2 form one consumer group. In the other group, 3 and 4 are static
+members and 5 is dynamic. All clients produce, mostly with acks=all, read committed offsets and do some administration.
 
 Situations that matter for safety but are rare under normal load are generated as episodes of several operations:
 
@@ -43,8 +43,9 @@ from fencepost.model.metadata.records import CLUSTER_NAME
 
 #: Created after the heal, to test that topic creation works.
 LATE_TOPIC = "afterwards"
-#: Operations per second of all clients together: the default, and (rate, weight) if the load varies.
+#: Operations per second of up to `_SHARING` clients together: the default, and (rate, weight) if the load varies.
 _LOAD, _LOADS = 20, ((5, 1), (10, 2), (20, 4), (40, 1))
+_SHARING = 6
 #: The range of an idle partition's cycle. The partition is written to for a fifth of each cycle.
 _IDLE_CYCLE_US = (5_000_000, 12_000_000)
 #: Topics are created after this many tenths of the warm-up. The brokers have registered by then in every profile.
@@ -117,7 +118,8 @@ def generate_workload(
     """Return the operations of all clients, sorted by time. With `varies`, the load differs from seed to seed."""
     generator = _WorkloadGenerator(rng, shape, config, client, times, topic_config, varies)
     operations = generator.preparations(times.faults_us * _CREATE_AT // 10)
-    mean_us = 1_000_000 // (rng.weighted(_LOADS) if varies else _LOAD)
+    load = rng.weighted(_LOADS) if varies else _LOAD
+    mean_us = 1_000_000 * _SHARING // (load * max(_SHARING, shape.clients))
     at_us = times.faults_us * 6 // 10  # the load starts in the warm-up, which ends at `faults_us`
     are_denials_deleted = False
     end_us = services_us(times)

@@ -22,6 +22,7 @@ from fencepost.harness.simulation.spec.spec import (
     SHARE,
     TRANSACTIONS,
     RunSpec,
+    default_duration_us,
     names_own_workload,
     uses_share_groups,
     uses_tiered_topics,
@@ -373,6 +374,7 @@ def _whole_timing(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Faul
         coordinators_percent=_coordinators_percent(spec, config),
         stressed=stressed_by(features_of(spec.mode, spec.seed)) if has_generated_cluster(spec) else (),
         unreached=_impossible_triggers(config, times),
+        length_percent=100 * spec.duration_us // default_duration_us(spec),
     )
 
 

@@ -43,6 +43,7 @@ class LifeCycles:
     An operation names its client only if it needs a particular one.
     uses_coordinator: False if the consumers keep their offsets in ZooKeeper.
     partitions: the (topic, index) pairs that producers may write to.
+    name, first_value: another generator of the same run needs its own.
     """
 
     def __init__(
@@ -52,17 +53,20 @@ class LifeCycles:
         replication_factor: int,
         uses_coordinator: bool,
         partitions: Sequence[tuple[str, int]],
+        name: str = NAME,
+        first_value: int = _FIRST_VALUE,
     ) -> None:
+        self._name = name
         self._rng = rng
         self._clients = clients
         self._factor = replication_factor
         self._uses_coordinator = uses_coordinator
-        self._values = count(_FIRST_VALUE)
+        self._values = count(first_value)
         # These choices hold for all lives of a seed, so that each life meets what the one before has left.
         self._topic = rng.choice(TOPICS)
-        self._resource = f"{rng.choice(('topic', 'group'))}:{NAME}"
+        self._resource = f"{rng.choice(('topic', 'group'))}:{self._name}"
         # An entity without a name stands for the default of all users or clients.
-        self._entity = rng.choice((f"user:{NAME}", f"client:{NAME}", "user:", "client:"))
+        self._entity = rng.choice((f"user:{self._name}", f"client:{self._name}", "user:", "client:"))
         self._partition = rng.choice(partitions)
         self._members = rng.sample(range(clients), 2)
 
@@ -93,7 +97,7 @@ class LifeCycles:
     def credentials(self) -> Operations:
         """Return the life cycle of a user's credentials. ZooKeeper stores them in one znode with the user's quotas."""
         return self._life_of(
-            self._named("alter-client", f"user:{NAME}", (*SCRAM_MECHANISMS, _QUOTA_BESIDE_CREDENTIALS))
+            self._named("alter-client", f"user:{self._name}", (*SCRAM_MECHANISMS, _QUOTA_BESIDE_CREDENTIALS))
         )
 
     def offsets(self) -> Operations:
@@ -101,7 +105,7 @@ class LifeCycles:
         life = self._life_of(self._offset_entries(self._topic))
         if not life or self._rng.chance(1, 2):
             return life
-        return [*life[: self._rng.between(1, len(life))], Op("delete-group", group=NAME)]
+        return [*life[: self._rng.between(1, len(life))], Op("delete-group", group=self._name)]
 
     def _life_of(self, entries: Sequence[Entry]) -> Operations:
         """Return writes that set the first entries, change one, and remove them all in any order."""
@@ -141,14 +145,14 @@ class LifeCycles:
 
     def _offset_entries(self, topic: str) -> list[Entry]:
         return [
-            (partial(self._commit, partition), Op("delete-offsets", group=NAME, partitions=[partition]))
+            (partial(self._commit, partition), Op("delete-offsets", group=self._name, partitions=[partition]))
             for partition in partitions_of([topic])
             if self._uses_coordinator
         ]
 
     def _commit(self, partition: tuple[str, int]) -> Op:
         offsets = [(*partition, next(self._values))]
-        return Op("commit-offsets", group=NAME, offsets=offsets) | self._retention()
+        return Op("commit-offsets", group=self._name, offsets=offsets) | self._retention()
 
     def _retention(self) -> Op:
         return Op(retention_us=self._rng.between(*_RETENTION_US)) if self._rng.chance(1, 3) else Op()
@@ -181,18 +185,18 @@ class LifeCycles:
         partitions = rng.between(1, PARTITIONS)
         configs = {name: str(next(self._values)) for name in rng.sample(_SETTINGS, rng.below(3))}
         entries = [
-            *self._setting_entries(NAME)[:1],
-            *self._acl_entries(f"topic:{NAME}")[:1],
-            *self._named("alter-client", f"user:{NAME}", _QUOTAS_BESIDE_TOPIC),
-            *self._offset_entries(NAME)[:partitions],
+            *self._setting_entries(self._name)[:1],
+            *self._acl_entries(f"topic:{self._name}")[:1],
+            *self._named("alter-client", f"user:{self._name}", _QUOTAS_BESIDE_TOPIC),
+            *self._offset_entries(self._name)[:partitions],
             *self._offset_entries(self._topic)[:1],
         ]
-        records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
-        growth = [Op("create-partitions", key=NAME, count=PARTITIONS)] if partitions < PARTITIONS else []
+        records = [self._produce(self._name, rng.below(partitions)) for _ in range(rng.between(1, 2))]
+        growth = [Op("create-partitions", key=self._name, count=PARTITIONS)] if partitions < PARTITIONS else []
         return [
-            new_topic(NAME, partitions, self._factor, configs),
+            new_topic(self._name, partitions, self._factor, configs),
             *rng.shuffled([*records, *growth, *(write() for write, _ in entries if rng.chance(2, 3))]),
-            Op("delete-topic", key=NAME),
+            Op("delete-topic", key=self._name),
         ]
 
     def group(self) -> Operations:

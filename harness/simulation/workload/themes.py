@@ -3,8 +3,9 @@
 from dataclasses import replace
 from operator import attrgetter
 
-from fencepost.harness.simulation.spec.spec import RunSpec, theme_in, uses_transactions
+from fencepost.harness.simulation.spec.spec import RunSpec, has_role_episodes, theme_in, uses_transactions
 from fencepost.harness.simulation.workload.clients import Operations
+from fencepost.harness.simulation.workload.role_changes import role_opening
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -21,7 +22,9 @@ _OF_SERVERS = {
 
 
 def opening_of(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Opening | None:
-    """Return the seed's theme. None if it has none, if its clients cannot have it, or if the run is too short."""
+    """Return the seed's theme or role episodes. None without either, or if its clients or its length rule them out."""
+    if has_role_episodes(spec):
+        return role_opening(spec, config, timing)
     if (theme := theme_in(spec)) is None:
         return None
     if timing.is_migration:

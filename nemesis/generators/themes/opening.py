@@ -1,6 +1,7 @@
 """Collects the faults and operations of a theme, in the order of their times."""
 
 from collections.abc import Sequence
+from copy import copy
 from dataclasses import replace
 
 from fencepost.histories.workload import Op
@@ -9,6 +10,9 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import HERE, Target
+
+#: The duration of a fault that gets its real one from `Opening.end`.
+UNTIL_ENDED_US = 1
 
 
 class Opening:
@@ -38,6 +42,22 @@ class Opening:
         else:
             self.faults.append(replace(fault, name=name, at_point=at if at.after else replace(at, from_us=self.now_us)))
         return name
+
+    def end(self, *names: str) -> None:
+        """Let the faults with these names, which began at fixed times, last until now."""
+        for place, fault in enumerate(self.faults):
+            if fault.name in names:
+                self.faults[place] = replace(fault, duration_us=self.now_us - fault.begin_us)
+
+    def continued(self) -> "Opening":
+        """Return a copy, to try what may not fit into the run. It shares the random numbers."""
+        trial = copy(self)
+        trial.faults, trial.operations = list(self.faults), list(self.operations)
+        return trial
+
+    def adopt(self, trial: "Opening") -> None:
+        """Keep what was added to a copy."""
+        self.now_us, self.faults, self.operations = trial.now_us, trial.faults, trial.operations
 
     def hold(
         self,

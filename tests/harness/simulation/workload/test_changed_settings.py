@@ -17,12 +17,15 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.configuration_control import is_valid_config
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.generators.role_episodes import ROLE_SEEDS
+from fencepost.nemesis.generators.themes import PERIOD
 
 SCOPES = {"alter-config": "topic", "alter-broker-config": "broker", "alter-group-config": "group"}
 
 
 def seed_with(feature):
-    return next(seed for seed in range(100) if feature in features_of("kraft", seed))
+    seeds = (seed for seed in range(100) if seed % PERIOD not in ROLE_SEEDS)
+    return next(seed for seed in seeds if feature in features_of("kraft", seed))
 
 
 def test_each_dynamic_setting_gets_legal_values_at_each_level():

@@ -2,11 +2,14 @@
 
 from functools import cache, partial
 
+import pytest
+
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_transactions
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.workload.generation import complete, fault_timing_of
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import in_time
@@ -63,3 +66,16 @@ def test_a_fault_that_could_only_begin_after_the_heal_is_left_out() -> None:
     first = Fault("kill", 600, 500, name="first")
     during, after = (Fault("kill", 1, None, Trigger(f"fault:{when}", after="first")) for when in ("began", "ended"))
     assert in_time([first, during, after, Fault("kill", 1, 1000)], 1000, 0) == [first, during]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1, 16, 31])
+def test_a_longer_run_has_proportionally_more_scattered_faults(seed):
+    usual, long = (completed(RunSpec(seed, duration_us=time_us)) for time_us in (15_000_000, 150_000_000))
+    assert len(long.schedule) > 5 * len(usual.schedule)
+
+
+@pytest.mark.slow
+def test_more_clients_make_proportionally_more_operations():
+    usual, many = (completed(RunSpec(1, shape=Shape(clients=clients), faults=[])) for clients in (6, 60))
+    assert len(many.operations) > 8 * len(usual.operations)
