@@ -155,13 +155,22 @@ class ControllerState(BaseChecker):
     views = (View.QUORUM,)
     needs = frozenset({"controller-claimed"})
 
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: epoch -> the end of its last batch that a node has applied
+        self._committed_ends: dict[int, int] = {}
+
+    @handles()
+    def _on_applied(self, batch: ev.MetadataApplied) -> None:
+        if batch.end_offset > self._committed_ends.get(batch.leader_epoch, 0):
+            self._committed_ends[batch.leader_epoch] = batch.end_offset
+
     @handles()
     def _check_claim(self, claim: ev.ControllerClaimed) -> None:
         timeline, epoch = self.state.timeline, claim.controller_epoch
         self.compared(PREFIX)
         applied_end = timeline.applied_end(claim.node, "controller", claim.index)
-        batches = timeline.earlier(claim.index, ev.MetadataApplied)
-        committed_end = max((batch.end_offset for batch in batches if batch.leader_epoch < epoch), default=0)
+        committed_end = max((end for earlier, end in self._committed_ends.items() if earlier < epoch), default=0)
         if claim.next_offset <= claim.epoch_start_offset:
             why = f"at offset {claim.next_offset}, although its epoch begins at offset {claim.epoch_start_offset}"
         # A quorum that has forgotten uses offsets again. LeaderCompleteness reports what its leader lacks.

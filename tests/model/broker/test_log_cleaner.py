@@ -50,6 +50,15 @@ def test_each_replica_compacts_its_closed_segments(
     assert [live.values(broker) for broker in (1, 2, 3)] == [list(left)] * 3
 
 
+def test_the_segments_of_several_looks_add_up_to_the_dirty_ratio() -> None:
+    live = cluster({**COMPACT, "min.cleanable.dirty.ratio": "0.5"})
+    for keys in ("abcdef", "a", "a", "a", "a"):
+        write(live, keys)
+    assert live.values(live.leader()) == list("abcdefaaaa")
+    write(live, "aa")
+    assert live.values(live.leader()) == list("bcdefaa")
+
+
 def test_an_open_transaction_holds_compaction_back() -> None:
     live = cluster(COMPACT, transaction_partition_verification_enable="false")
     write(live, "a", transactional_id="t", producer_id=7, producer_epoch=0, base_sequence=0)
