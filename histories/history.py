@@ -53,12 +53,13 @@ class History:
     is_edited: bool = False
 
 
-def write_history(file: IO[str], header: Header, events: Sequence[Event]) -> None:
-    """Write a whole history to an open text file. Raises OSError if writing fails."""
+def write_history(file: IO[str], header: Header, events: Sequence[Event]) -> str:
+    """Write a whole history to an open text file, and return its digest. Raises OSError if writing fails."""
     header = Header.of({"format": FORMAT, **header})
     file.write(_line({"header": header}))
     written = digest(events, file.write)
     file.write(_line({"end": {"events": len(events), "digest": written, "header_digest": _header_digest(header)}}))
+    return written
 
 
 def read_history(path: Path | str) -> History:

@@ -101,13 +101,14 @@ class RunWriter:
     ) -> None:
         shutil.rmtree(self._unfinished, ignore_errors=True)
 
-    def history(self, header: Header, events: Sequence[Event]) -> None:
-        """Write the spec and the history."""
+    def history(self, header: Header, events: Sequence[Event]) -> str:
+        """Write the spec and the history, and return the history's digest."""
         with _as_store_error(self._store, "the run"):
             _write(self.directory / SPEC, self._spec_text)
             with (self.directory / HISTORY).open("w", encoding="ascii") as file:
-                write_history(file, header, events)
+                written = write_history(file, header, events)
                 _to_disk(file)
+        return written
 
     def add(self, name: str, write: Callable[[Path], None]) -> None:
         """Write a further file, which only the user may read."""

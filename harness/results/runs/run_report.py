@@ -66,11 +66,11 @@ def store_run(
         except InputError:
             return False
 
-    data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))
     is_earlier = None if test is None else is_of_test
     can_replay = result.header.target is None
     with RunWriter(store, name or result.spec.name, result.spec.to_data(), is_earlier, can_replay=can_replay) as writer:
-        writer.history(result.header, result.events)
+        result.digest = writer.history(result.header, result.events)
+        data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))
         result.run_directory = writer.finish(data, result.spec.replay_command)
     return result.run_directory
 
