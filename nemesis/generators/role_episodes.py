@@ -5,12 +5,13 @@ begin with these episodes, in their still healthy cluster. Each applies to each 
 broker with any of its roles and logs. The `Changes` come from the workload's generators.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import cycle
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators.holders import BrokerHolder, Holder, QuorumHolder, Scripts
 from fencepost.nemesis.generators.themes.opening import UNTIL_ENDED_US, Opening
 
@@ -135,6 +136,13 @@ EPISODES: tuple[Episode, ...] = (slow_return, missed_changes, second_crash, lead
 ChangesOf = Callable[[Sequence[int]], Changes]
 
 
+class Turn(NamedTuple):
+    """An episode, and whether it follows a broker or a member of the quorum."""
+
+    episode: Episode
+    is_of_broker: bool
+
+
 def add_episode(opening: Opening, episode: Episode, holder: Holder, changes: Changes) -> None:
     """Add one episode, and the use of what it has left."""
     episode(opening, holder, changes)
@@ -142,27 +150,37 @@ def add_episode(opening: Opening, episode: Episode, holder: Holder, changes: Cha
     opening.wait(2)
 
 
+def in_turns(rng: RandomSource) -> Iterator[Turn]:
+    """Return the episodes of a broker and of the quorum in turns, each in a random order, without end."""
+    pairs = zip(rng.shuffled(EPISODES), rng.shuffled(EPISODES), strict=True)
+    return cycle(turn for of_broker, of_quorum in pairs for turn in (Turn(of_broker, True), Turn(of_quorum, False)))
+
+
 def add_episodes(
-    opening: Opening, changes_of: ChangesOf, clients: Sequence[int], replicas: int, changes_voters: bool
+    opening: Opening,
+    turns: Iterable[Turn],
+    changes_of: ChangesOf,
+    clients: Sequence[int],
+    replicas: int,
+    changes_voters: bool,
 ) -> None:
-    """Add episodes of a broker and of the quorum in turn, as long as they leave a fifth of the faults' time.
+    """Add these episodes, as long as they leave a fifth of the faults' time.
 
     clients: those that perform the changes. replicas: how many a partition gets.
     changes_voters: the quorum is dynamic.
     """
     rng, timing = opening.rng, opening.timing
     last_us = timing.end_us - (timing.end_us - timing.begin_us) // 5
-    for of_broker, of_quorum in cycle(zip(rng.shuffled(EPISODES), rng.shuffled(EPISODES), strict=True)):
-        for episode, is_of_broker in ((of_broker, True), (of_quorum, False)):
-            trial, brokers = opening.continued(), rng.shuffled(opening.brokers)[:replicas]
-            changes = changes_of(brokers)
-            roles = [partition for partition in timing.partitions if rng.chance(2, 3)]
-            holder = (
-                BrokerHolder(trial, clients, brokers, roles, changes.partitions)
-                if is_of_broker
-                else QuorumHolder(trial, clients, brokers, changes_voters)
-            )
-            add_episode(trial, episode, holder, changes)
-            if trial.now_us > last_us:
-                return
-            opening.adopt(trial)
+    for turn in turns:
+        trial, brokers = opening.continued(), rng.shuffled(opening.brokers)[:replicas]
+        changes = changes_of(brokers)
+        roles = [partition for partition in timing.partitions if rng.chance(2, 3)]
+        holder = (
+            BrokerHolder(trial, clients, brokers, roles, changes.partitions)
+            if turn.is_of_broker
+            else QuorumHolder(trial, clients, brokers, changes_voters)
+        )
+        add_episode(trial, turn.episode, holder, changes)
+        if trial.now_us > last_us:
+            return
+        opening.adopt(trial)

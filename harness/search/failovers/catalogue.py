@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.harness.search.failovers.episodes import RoleFailover, role_failovers
 from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.load import CLIENTS, GROUP, TOPIC, Load, SweepTimes
 from fencepost.harness.simulation.spec.spec import (
@@ -147,7 +148,7 @@ _OF_BROKERS = (
     ),
     _REASSIGNMENT,
 )
-FAILOVERS: dict[str, tuple[Failover, ...]] = {
+FAILOVERS: dict[str, tuple[Failover | RoleFailover, ...]] = {
     "kraft": (
         Failover(
             "quorum-leader",
@@ -170,6 +171,7 @@ FAILOVERS: dict[str, tuple[Failover, ...]] = {
             _hit("remove-controller", ACTIVE, lambda times: times.election_us // 2),
             obstacle=_needs_dynamic_quorum,
         ),
+        *role_failovers(HandoverKind.QUORUM_LEADER),
     ),
     "zk": (
         Failover(
@@ -185,6 +187,7 @@ FAILOVERS: dict[str, tuple[Failover, ...]] = {
             _hit("expire-session", ACTIVE, lambda _: 0),
         ),
         *_OF_BROKERS,
+        *role_failovers(HandoverKind.ZOOKEEPER_LEADER),
     ),
     "migration": (
         Failover(

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from operator import itemgetter
 from typing import NamedTuple
 
 from fencepost.harness.search.failovers.tracing import Step, TracedFailover
@@ -54,6 +55,14 @@ class SweepCase(NamedTuple):
         return max(self.fault.begin_us + self.failover.times.long_us, *causes_us) + 1
 
 
+class _Rank(NamedTuple):
+    """A case's place. repeat: counts this fault at this kind of step. turn: counts that kind within the repeat."""
+
+    repeat: int
+    is_episode: bool
+    turn: int
+
+
 def case_names(failover: TracedFailover, kinds: Sequence[str]) -> list[dict[str, str]]:
     """Return for each step the name of the case of each kind that applies to it.
 
@@ -94,18 +103,24 @@ def sweep_cases(failovers: Sequence[TracedFailover], kinds: Sequence[str], seed:
     """Return all cases. Each run without a further fault comes first, and then unseen kinds of step.
 
     So a short sweep hits every kind of step once, then each kind with its other faults, and only then the same kind on
-    other nodes and in other failovers.
+    other nodes and in other failovers. The long runs of role episodes come after the second of these three parts.
     """
     alone: list[SweepCase] = []
     for failover in failovers:
         if all(failover.spec is not case.failover.spec for case in alone):
             alone.append(SweepCase(failover.name, failover))
+    plain = _ranked([one for one in failovers if not one.is_episode], kinds, seed)
+    ranked = plain + _ranked([one for one in failovers if one.is_episode], kinds, seed)
+    return [*alone, *(case for _, case in sorted(ranked, key=itemgetter(0)))]
+
+
+def _ranked(failovers: Sequence[TracedFailover], kinds: Sequence[str], seed: int) -> list[tuple[_Rank, SweepCase]]:
     cases = Stream(seed, "sweep order").shuffled([case for one in failovers for case in _cases_of(one, kinds)])
-    repeats, turns, ranks = Counter[tuple[str, str]](), Counter[tuple[str, int]](), {}
+    repeats, turns, ranked = Counter[tuple[str, str]](), Counter[tuple[str, int]](), []
     for case in cases:
         assert case.fault is not None
         repeats[case.step_kind, case.fault.kind] += 1
         repeat = repeats[case.step_kind, case.fault.kind]
         turns[case.step_kind, repeat] += 1
-        ranks[case.name] = repeat, turns[case.step_kind, repeat]
-    return [*alone, *sorted(cases, key=lambda case: ranks[case.name])]
+        ranked.append((_Rank(repeat, case.failover.is_episode, turns[case.step_kind, repeat]), case))
+    return ranked

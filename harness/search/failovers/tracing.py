@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from fencepost.harness.search.failovers.catalogue import Failover, run_around
+from fencepost.harness.search.failovers.episodes import RoleFailover, run_of_episode
 from fencepost.harness.search.failovers.handovers import HandoverKind, handovers
 from fencepost.harness.search.failovers.load import SweepTimes
 from fencepost.harness.search.failovers.purposes import Purposes
@@ -60,6 +61,7 @@ class TracedFailover(NamedTuple):
     handover: the role that moves; the first, if several do.
     spec: the complete spec of its run.
     heals_early: a case may end the faults and the load before this spec does.
+    is_episode: it is a role episode, whose runs are longer.
     """
 
     name: str
@@ -69,6 +71,7 @@ class TracedFailover(NamedTuple):
     times: SweepTimes
     steps: Sequence[Step]
     heals_early: bool = False
+    is_episode: bool = False
 
 
 class _Occurrence(NamedTuple):
@@ -184,6 +187,26 @@ def trace_failover(failover: Failover, given: RunSpec) -> TracedFailover:
     return TracedFailover(
         failover.name, failover.title, failover.handover, trace.execution.spec, times, steps, heals_early
     )
+
+
+def trace_episode(failover: RoleFailover, given: RunSpec, earlier: Sequence[TracedFailover]) -> TracedFailover:
+    """Return a role episode with the first step of each kind that the earlier failovers lack.
+
+    It also has a broker's last message, to which each kind of fault applies.
+    """
+    trace, times = _Trace(run_of_episode(failover, given)), SweepTimes.of(given)
+    spec, brokers = trace.execution.spec, trace.execution.cluster.brokers
+    begin_us, end_us = spec.schedule[0].begin_us, spec.duration_us - times.long_us
+    later = (event for event in trace.execution.recorder.events if event.time_us >= times.begin_us)
+    has_happened = any(one.kind == failover.handover for one in handovers(later))
+    steps = trace.steps(begin_us, end_us, has_clients=False) if has_happened else []
+    last = next((step for step in reversed(steps) if step.node in brokers and step.peer is not None), None)
+    seen, kept = {step.kind for one in earlier for step in one.steps}, []
+    for step in steps:
+        if step.kind not in seen or step is last:
+            seen.add(step.kind)
+            kept.append(step)
+    return TracedFailover(failover.name, failover.title, failover.handover, spec, times, kept, is_episode=True)
 
 
 def _period_of(failover: Failover, spec: RunSpec, times: SweepTimes) -> tuple[int, int] | None:

@@ -12,9 +12,10 @@ from fencepost.harness.results.report.campaign.summary import run_name
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState, FailoverGrid, StepRow, SweepGrid
 from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.cases import Case, Round, SystemInfo
-from fencepost.harness.search.failovers.catalogue import FAILOVERS, with_chosen_workload
+from fencepost.harness.search.failovers.catalogue import FAILOVERS, Failover, with_chosen_workload
+from fencepost.harness.search.failovers.episodes import RoleFailover, allows_episodes
 from fencepost.harness.search.failovers.plan import case_names, sweep_cases, swept_kinds
-from fencepost.harness.search.failovers.tracing import TracedFailover, trace_failover, trace_schedule
+from fencepost.harness.search.failovers.tracing import TracedFailover, trace_episode, trace_failover, trace_schedule
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -41,8 +42,12 @@ class FailoverSweep(SystemUnderTest):
             self.failovers = trace_schedule(spec)
         else:
             self._spec = spec = with_chosen_workload(spec)
-            self.left_out = {one.name: why for one in FAILOVERS[spec.mode] if (why := one.obstacle(spec))}
-            self.failovers = [trace_failover(one, spec) for one in FAILOVERS[spec.mode] if not one.obstacle(spec)]
+            plain = [one for one in FAILOVERS[spec.mode] if isinstance(one, Failover)]
+            self.left_out = {one.name: why for one in plain if (why := one.obstacle(spec))}
+            self.failovers = [trace_failover(one, spec) for one in plain if not one.obstacle(spec)]
+            for one in FAILOVERS[spec.mode] if allows_episodes(spec) else ():
+                if isinstance(one, RoleFailover):
+                    self.failovers.append(trace_episode(one, spec, self.failovers))
         self.cases = sweep_cases(self.failovers, self._kinds, spec.seed)
 
     @cached_property

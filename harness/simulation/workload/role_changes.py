@@ -4,11 +4,11 @@ Each kind of object has a life (`life_cycles`) that begins before the episode's 
 Often the next life begins then, under the same name.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import count
 
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec.topics import PARTITIONS
 from fencepost.harness.simulation.workload.changed_settings import SettingChanges
@@ -24,7 +24,7 @@ from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.generators.holders import Scripts
-from fencepost.nemesis.generators.role_episodes import add_episodes
+from fencepost.nemesis.generators.role_episodes import Turn, add_episodes, in_turns
 from fencepost.nemesis.generators.themes.opening import Opening
 
 #: So many clients leave the ordinary load, and perform the changes.
@@ -41,14 +41,21 @@ def role_opening(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) ->
     """Return a seed's role episodes, or None if it has too little time or too few clients."""
     if spec.shape.clients <= CLIENTS:
         return None
-    rng = Stream(spec.seed, "role episodes")
+    opening = opening_with(in_turns, Stream(spec.seed, "role episodes"), spec, config, timing)
+    return opening if opening.faults else None
+
+
+def opening_with(
+    turns: Callable[[Stream], Iterable[Turn]], rng: Stream, spec: RunSpec, config: EffectiveConfig, timing: FaultTiming
+) -> Opening:
+    """Return the faults and operations of these episodes. They have transactions if `timing` has."""
     opening = Opening(rng, timing.normalized(), spec.shape.broker_ids())
-    changes = partial(RoleChanges, rng, spec, config, timing.partitions, uses_transactions(spec))
+    changes = partial(RoleChanges, rng, spec, config, timing.partitions, timing.has_transactions)
     numbers, clients = count(1), range(spec.shape.clients - CLIENTS, spec.shape.clients)
     replicas = min(spec.shape.brokers, max(3, config.kafka.default_replication_factor))
     is_dynamic = spec.mode == "kraft" and config.properties[DYNAMIC_QUORUM] == "true"
-    add_episodes(opening, lambda brokers: changes(next(numbers), brokers), clients, replicas, is_dynamic)
-    return opening if opening.faults else None
+    add_episodes(opening, turns(rng), lambda brokers: changes(next(numbers), brokers), clients, replicas, is_dynamic)
+    return opening
 
 
 class RoleChanges:

@@ -20,6 +20,7 @@ from fencepost.harness.runtime.pool import ThisProcess
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.failovers import tracing
 from fencepost.harness.search.failovers.catalogue import FAILOVERS, run_around
+from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.plan import swept_kinds
 from fencepost.harness.search.failovers.purposes import kind_of_znode
 from fencepost.harness.search.failovers.tracing import trace_failover
@@ -87,13 +88,32 @@ def injection_of(spec, fault):
 )
 def test_every_failover_of_a_mode_happens_and_unseen_kinds_of_step_come_first(mode, names):
     sweep = FailoverSweep(replace(DEFAULT, mode=mode, seed=1))
-    assert [failover.name for failover in sweep.failovers] == names.split()
+    assert [failover.name for failover in sweep.failovers if not failover.is_episode] == names.split()
+    assert sum(failover.is_episode for failover in sweep.failovers) == (0 if mode == "migration" else 8)
     assert sweep.untested(len(sweep.cases)) is None
     assert len({case.name for case in sweep.cases}) == len(sweep.cases)
     assert {case.fault.kind for case in sweep.cases if case.fault} == set(swept_kinds("all", mode))
-    tried = [(case.step_kind, case.fault.kind) for case in sweep.cases if case.fault]
+    tried = [(case.step_kind, case.fault.kind) for case in sweep.cases if case.fault and not case.failover.is_episode]
     for keys in (tried, [kind for kind, _ in tried]):
         assert set(keys[: len(set(keys))]) == set(keys)
+
+
+@pytest.mark.slow
+def test_a_role_episode_adds_only_new_kinds_of_step_and_passes(monkeypatch):
+    episode = next(one for one in FAILOVERS["kraft"] if one.name == "quorum-missed-changes")
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (QUORUM_LEADER, episode)})
+    sweep = FailoverSweep(DEFAULT)
+    plain, new = ({step.kind for step in failover.steps} for failover in sweep.failovers)
+    assert len(new & plain) <= 1 < len(new)
+    assert run(sweep.failovers[1].spec).verdict == "valid"
+    assert [one.name for one in FailoverSweep(RunSpec(0)).failovers] == [QUORUM_LEADER.name]
+
+
+@pytest.mark.slow
+def test_a_role_episode_without_its_handover_makes_the_sweep_unknown(monkeypatch):
+    episode = FAILOVERS["kraft"][-1]._replace(handover=HandoverKind.MIGRATION_STEP)
+    monkeypatch.setattr(subject, "FAILOVERS", {"kraft": (episode,)})
+    assert "did not happen" in FailoverSweep(DEFAULT).untested(0)
 
 
 @pytest.mark.slow
