@@ -69,7 +69,7 @@ class MetadataBranches(EventRouter):
 
     @handles()
     def _on_snapshot(self, event: ev.RaftSnapshotLoaded) -> None:
-        for role in self._roles_of(event.node):
+        for role in (event.role,) if event.role else self._roles_of(event.node):
             self._digests[event.node, role] = event.digest
 
     @handles()

@@ -167,9 +167,7 @@ class Timeline(EventIndex):
         for event in self.earlier(before, ev.MetadataApplied, ev.RaftSnapshotLoaded, ev.NodeStarted, node=node):
             if isinstance(event, ev.NodeStarted):
                 break
-            if isinstance(event, ev.RaftSnapshotLoaded) or (
-                isinstance(event, ev.MetadataApplied) and event.role == role
-            ):
+            if isinstance(event, ev.RaftSnapshotLoaded | ev.MetadataApplied) and event.role in (None, role):
                 return event.end_offset
         return 0
 

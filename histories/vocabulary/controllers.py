@@ -101,12 +101,13 @@ class RaftSnapshotCreated(Observation, f="raft-snapshot-created", section=Sectio
 
 
 class RaftSnapshotLoaded(RaftEvent, f="raft-snapshot-loaded"):
-    """A snapshot was loaded."""
+    """A node's controller or broker loaded a snapshot. Without `role`, it was any of them."""
 
     end_offset: int
     epoch: int
     digest: str
     state: RaftRole
+    role: Literal["controller", "broker"] | None = None
 
 
 class RaftLogStart(Observation, f="raft-log-start", section=Section.RAFT):

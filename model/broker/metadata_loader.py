@@ -169,6 +169,7 @@ class MetadataLoader:
             "epoch": snapshot_id.epoch,
             "digest": self.image.digest,
             "state": self._raft.state,
+            "role": "broker",
         }
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)
 

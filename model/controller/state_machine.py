@@ -413,6 +413,7 @@ class ControllerStateMachine:
             "epoch": snapshot_id.epoch,
             "digest": self.image.digest,
             "state": self._raft.state,
+            "role": "controller",
         }
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)
         self.observe_derived_state()

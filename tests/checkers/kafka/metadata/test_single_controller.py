@@ -112,3 +112,13 @@ def test_no_broker_wins_between_the_takeover_and_a_rollback(steps, is_valid):
             history.observe(f, node, {"epoch_start_offset": 1_000 * epoch}, controller_epoch=epoch)
     rules = broken_rules(history.header, history.recorder.events, SingleController)
     assert rules == ([] if is_valid else ["SingleControllerInMigration"])
+
+
+@pytest.mark.parametrize(("role", "rules"), [("controller", ["ControllerStateIsPrefix"]), ("broker", [])])
+def test_a_snapshot_takes_back_only_the_state_of_the_role_that_loads_it(role, rules):
+    history = WrittenHistory()
+    history.applied(1, 8, "image", epoch=3)
+    value = {"end_offset": 6, "epoch": 3, "digest": "earlier", "state": "follower", "role": role}
+    history.observe("raft-snapshot-loaded", 1, value, leader_epoch=3)
+    claim(history, 1, 4, 10)
+    assert broken_rules(history.header, history.recorder.events, ControllerState) == rules
