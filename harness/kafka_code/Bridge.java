@@ -22,7 +22,17 @@ public final class Bridge {
 
     public static void main(String[] arguments) throws Exception {
         System.setOut(System.err);
+        pinSetOrder();
         serveUntilReply();
+    }
+
+    /** Each JVM iterates over Set.of and Map.of in its own random order, and Raft sends its requests in that order. */
+    private static void pinSetOrder() throws Exception {
+        Class<?> type = Class.forName("jdk.internal.misc.Unsafe"), sets = Class.forName("java.util.ImmutableCollections");
+        Object unsafe = Reflection.read(Reflection.field(type, "theUnsafe"), null);
+        var offsetOf = Reflection.method(type, "staticFieldOffset");
+        type.getMethod("putLong", Object.class, long.class, long.class).invoke(unsafe, sets, offsetOf.invoke(unsafe, sets.getDeclaredField("SALT32L")), 1L);
+        type.getMethod("putBoolean", Object.class, long.class, boolean.class).invoke(unsafe, sets, offsetOf.invoke(unsafe, sets.getDeclaredField("REVERSE")), false);
     }
 
     /** Gives a preliminary answer, and returns the simulation's reply. Other objects are served meanwhile. */

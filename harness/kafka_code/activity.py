@@ -36,6 +36,7 @@ class CodeActivity:
     acts: those of known flaws, if the run traces them.
     missed_stop: the first exception that would have ended a process, and that the history does not show.
     queues: for each controller, what runs the calls that its process has queued.
+    slowed_nodes: those whose busy loop was slowed down.
     """
 
     def __init__(self) -> None:
@@ -45,6 +46,7 @@ class CodeActivity:
         self.acts: list[Act] = []
         self.missed_stop: JavaException | None = None
         self.queues: dict[int, Callable[[], None]] = {}
+        self.slowed_nodes: set[int] = set()
         self._first_difference: DifferentDecision | None = None
         self._exceptions: dict[object, JavaException] = {}
 
@@ -55,7 +57,8 @@ class CodeActivity:
     @property
     def findings(self) -> CodeFindings:
         """The findings so far, without the comparison of broken rules."""
-        return CodeFindings(self._first_difference, list(self._exceptions.values()))
+        exceptions = list(self._exceptions.values())
+        return CodeFindings(self._first_difference, exceptions, slowed_nodes=sorted(self.slowed_nodes))
 
     def note_difference(self, difference: DifferentDecision, objects: set[str]) -> None:
         """Note that the patch and its baseline have decided differently about these objects."""

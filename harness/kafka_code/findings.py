@@ -54,6 +54,7 @@ class CodeFindings(NamedTuple):
     broke, fixed: the rules that, on some object, break only with the patch, and only with the baseline.
     both: those that break with both, or because of a known flaw that both have.
     unclear: those for which it is open whether a known flaw is the cause.
+    slowed_nodes: those whose Raft client has polled or fetched in a busy loop, which the simulation has slowed down.
     """
 
     first_difference: DifferentDecision | None = None
@@ -62,6 +63,7 @@ class CodeFindings(NamedTuple):
     fixed: Sequence[str] = ()
     both: Sequence[str] = ()
     unclear: Sequence[str] = ()
+    slowed_nodes: Sequence[int] = ()
 
     @property
     def rules(self) -> dict[str, Sequence[str]]:
@@ -73,6 +75,7 @@ class CodeFindings(NamedTuple):
             "first_difference": self.first_difference and self.first_difference._asdict(),
             "exceptions": [one._asdict() for one in self.exceptions],
             **{name: list(rules) for name, rules in self.rules.items()},
+            **({"slowed_nodes": list(self.slowed_nodes)} if self.slowed_nodes else {}),
         }
 
     @classmethod
@@ -83,6 +86,7 @@ class CodeFindings(NamedTuple):
         try:
             first = data["first_difference"] and DifferentDecision(**data["first_difference"])
             thrown = [JavaException(**one) for one in data["exceptions"]]
-            return cls(first, thrown, *(list(map(str, data[name])) for name in cls().rules))
-        except (LookupError, TypeError):
+            broke, fixed, both, unclear = (list(map(str, data[name])) for name in cls().rules)
+            return cls(first, thrown, broke, fixed, both, unclear, list(map(int, data.get("slowed_nodes", ()))))
+        except (LookupError, TypeError, ValueError):
             raise InputError("the stored run: kafka_findings is damaged; run it again") from None

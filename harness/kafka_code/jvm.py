@@ -4,6 +4,7 @@ import atexit
 import json
 import os
 import select
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -23,6 +24,15 @@ from fencepost.histories.errors import InputError, PluginError
 ANSWER_TIMEOUT_S = 60
 #: The JVM's own warnings must not get among the answers.
 _OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
+_IN_MEMORY = "/dev/shm"
+#: Ends a JVM and removes its folder. While the JVM is dying, it can still create a file.
+_WATCHDOG = 'read _; kill -9 "$1"; rm -rf "$2" || { sleep 1; rm -rf "$2"; }'
+#: For `Bridge.pinSetOrder`. Code that is compiled before that would keep the random order.
+_SET_ORDER_OPTIONS = (
+    "--add-opens=java.base/jdk.internal.misc=ALL-UNNAMED",
+    "-XX:CompileCommand=quiet",
+    *(f"-XX:CompileCommand=exclude,java.util.ImmutableCollections${name}*::*" for name in ("Set12", "SetN$", "MapN$")),
+)
 _DEBUGGER = "-agentlib:jdwp=transport=dt_socket,server=y,suspend=y,quiet=y,address=127.0.0.1:"
 
 
@@ -46,6 +56,12 @@ def compiled_bridge(class_path: str, edition: str, part: Part) -> Path:
     return cached("bridge", b"".join(map(source_of, packages)) + release + edition.encode(), fill)
 
 
+def _temporary_folder() -> str:
+    """Create a folder for Kafka's files. Kafka syncs them, so it is in memory unless TMPDIR is set."""
+    is_in_memory = "TMPDIR" not in os.environ and os.access(_IN_MEMORY, os.W_OK)
+    return tempfile.mkdtemp(prefix="fencepost-jvm-", dir=_IN_MEMORY if is_in_memory else None)
+
+
 class Jvm:
     """A running bridge. It serves any number of objects, of any number of runs. Raises InputError.
 
@@ -61,12 +77,14 @@ class Jvm:
         self._arguments, self._debug_port = (class_path, edition, debug_port, measured, parts), debug_port
         self._accounts = Accounts() if measured else None
         bridges = (str(compiled_bridge(class_path, edition, part)) for part in parts)
-        entries, options = [*bridges, class_path], list(_OPTIONS)
+        entries, options = [*bridges, class_path], [*_OPTIONS, *_SET_ORDER_OPTIONS]
         if measured:
             entries.insert(0, tools_class_path())
             options.append(agent_option(measured))
         if debug_port is not None:
             options.append(f"{_DEBUGGER}{debug_port}")
+        self._folder = _temporary_folder()
+        options.append(f"-Djava.io.tmpdir={self._folder}")
         command = java_command(":".join(entries), "fencepost.bridge.Bridge", heap_mb=512, options=options)
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the process
         # In its own session it survives Ctrl-C, after which a command still finishes its result.
@@ -75,7 +93,7 @@ class Jvm:
         )
         # A JVM that hangs or is suspended would not notice that this process was killed.
         self._watchdog = subprocess.Popen(
-            ["/bin/sh", "-c", f"read _; kill -9 {self.process.pid}"],
+            ["/bin/sh", "-c", _WATCHDOG, "watchdog", str(self.process.pid), self._folder],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -165,6 +183,7 @@ class Jvm:
             with self.process, self._errors, self._watchdog:
                 self._watchdog.kill()
                 self.process.kill()
+            shutil.rmtree(self._folder, ignore_errors=True)
 
 
 _RUNNING: dict[tuple[object, ...], Jvm] = {}

@@ -3,6 +3,7 @@
 A snapshot is written to a `.part` file and renamed when it is durable. Recovery deletes leftover `.part` files.
 """
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -52,6 +53,9 @@ class SnapshotStore:
 
     def __contains__(self, snapshot_id: SnapshotId) -> bool:
         return snapshot_id in self._snapshots
+
+    def __iter__(self) -> Iterator[Snapshot]:
+        return iter(self._snapshots.values())
 
     def get(self, snapshot_id: SnapshotId) -> Snapshot | None:
         return self._snapshots.get(snapshot_id)

@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Self
 
+from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.execution.plugin_use import (
@@ -465,7 +466,7 @@ class Execution:
             header.update(part)
         if spec.procedure is not None:
             header.update(procedure_in_header(spec, header))
-        if ONLY_VOTER_UNSYNCED in (spec.flaws or ()):
+        if ONLY_VOTER_UNSYNCED in (spec.flaws or ()) or (spec.kafka_code and Part.RAFT in spec.kafka_code.parts):
             header.only_voter_commits_early = True
         if spec.assignments:
             header.assignments = {topic: list(map(list, rows)) for topic, rows in spec.assignments.items()}

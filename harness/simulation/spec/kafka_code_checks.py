@@ -5,7 +5,7 @@ from dataclasses import replace
 from fencepost.harness.kafka_code.choice import Part, part_words
 from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec, require_kraft
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, require_kraft
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import find_bug
 
@@ -42,4 +42,6 @@ def _why_model_is_needed(spec: RunSpec, part: Part) -> str | None:
     for name, change in changes:
         if issubclass(change, PARTS[part].replaced):
             return f"{name} changes decisions that Kafka's classes make as the {part_words([part])}"
+    if part is Part.RAFT and not config_of(spec).kafka.raft_prevote:
+        return "fencepost.raft.prevote=false switches off what Kafka's Raft always does"
     return None

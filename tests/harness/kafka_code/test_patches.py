@@ -2,17 +2,14 @@
 
 import json
 import re
-import subprocess
-import zipfile
 from pathlib import Path
 
 import pytest
 from command_line import in_process
-from prerequisites import providing
+from kafka_patches import build
 
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
 from fencepost.harness.checked_run.trials import Trials
-from fencepost.harness.java.distributions import javac_command, kafka_artifacts, kafka_sources
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import build_of
@@ -63,19 +60,6 @@ def write_schedule(faults, seconds=5, topic=(), **others):
     ]
     schedule = {"mode": "kraft", "duration": f"{seconds}s", "faults": list(faults), "workload": workload, **others}
     Path("schedule.json").write_text(json.dumps(schedule))
-
-
-def build(*edits, package="controller"):
-    with providing("kafka"):
-        jars, sources = kafka_artifacts("4.3.0"), kafka_sources("4.3.0") / "kafka-metadata-4.3.0-sources.jar"
-    with zipfile.ZipFile(sources) as jar:
-        files = {name: jar.read(f"org/apache/kafka/{package}/{name}.java").decode().split("\n") for name, *_ in edits}
-    for name, line, pattern, replacement in edits:
-        files[name][line - 1], found = re.subn(pattern, replacement, files[name][line - 1], count=1)
-        assert found
-    for name, lines in files.items():
-        Path(f"{name}.java").write_text("\n".join(lines), "utf-8")
-    subprocess.run(javac_command(f"{jars}/*", [Path(f"{name}.java") for name in files], Path("classes")), check=True)
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from fencepost.harness.kafka_code.findings import CodeFindings, JavaException
+from fencepost.histories.text.plurals import count
 
 _MEANINGS = {
     "broke": "fails only with the patch",
@@ -22,6 +23,7 @@ class PatchTotals:
         self._runs = {group: Counter[str]() for group in _MEANINGS}
         self._first: dict[tuple[str, str], str] = {}
         self._exceptions: dict[tuple[str, ...], tuple[str, JavaException]] = {}
+        self._slowed_runs = 0
 
     def add(self, findings: CodeFindings | None, name: str = "") -> None:
         """Count a run. name: such as "seed 7"; empty for a single run."""
@@ -32,6 +34,7 @@ class PatchTotals:
             self._first = {(group, rule): name for rule in rules} | self._first
         for exception in findings.exceptions:
             self._exceptions.setdefault(tuple(exception.frames[:1]), (name, exception))
+        self._slowed_runs += bool(findings.slowed_nodes)
 
     def _rules(self, group: str) -> dict[str, int]:
         """Return the runs by rule. A rule is not fixed if any run with the patch breaks it."""
@@ -46,6 +49,8 @@ class PatchTotals:
         for name, exception in sorted(self._exceptions.values(), key=lambda one: not one[1].is_new)[:_MOST_EXCEPTIONS]:
             first, *frames = exception.lines()
             yield "exception", [f"{name}: {first}" if name else first, *frames]
+        if self._slowed_runs:
+            yield "busy loop", [f"Kafka's Raft did not wait, and was slowed down in {count(self._slowed_runs, 'run')}"]
 
     def _where(self, group: str, rule: str, runs: int) -> str:
         name = self._first[group, rule]
@@ -54,7 +59,8 @@ class PatchTotals:
     def to_data(self) -> dict[str, Any]:
         """Return the field `kafka_findings` of a campaign: the numbers of runs by rule, and the exceptions."""
         exceptions = [{"run": name, **exception._asdict()} for name, exception in self._exceptions.values()]
-        return {**{group: self._rules(group) for group in _MEANINGS}, "exceptions": exceptions}
+        slowed = {"slowed_runs": self._slowed_runs} if self._slowed_runs else {}
+        return {**{group: self._rules(group) for group in _MEANINGS}, "exceptions": exceptions, **slowed}
 
 
 def finding_rows(findings: CodeFindings | None) -> list[tuple[str, list[str]]]:

@@ -1,0 +1,154 @@
+package org.apache.kafka.raft;
+
+import static org.apache.kafka.raft.BridgedRecords.*;
+import static fencepost.bridge.Reflection.implementation;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.util.*;
+import org.apache.kafka.common.message.*;
+import org.apache.kafka.common.network.TransferableChannel;
+import org.apache.kafka.common.protocol.*;
+import org.apache.kafka.common.record.*;
+import org.apache.kafka.common.record.internal.*;
+
+/**
+ * Translates Raft's messages. Each travels as Kafka's bytes, in the highest version.
+ *
+ * <p>Its description is its API, those bytes, and the fields that `messages.py` shows to the witnesses and the nemesis.
+ */
+final class BridgedMessages {
+    static List<Object> describedRequest(ApiMessage message) {
+        if (message instanceof FetchRequestData request) {
+            var one = request.topics().get(0).partitions().get(0);
+            return described(message, one.currentLeaderEpoch(), one.fetchOffset(), one.lastFetchedEpoch());
+        } else if (message instanceof VoteRequestData request) {
+            var one = request.topics().get(0).partitions().get(0);
+            return described(message, one.replicaEpoch(), request.voterId(), one.lastOffsetEpoch(), one.lastOffset(), one.preVote());
+        } else if (message instanceof BeginQuorumEpochRequestData request) {
+            var one = request.topics().get(0).partitions().get(0);
+            return described(message, one.leaderId(), one.leaderEpoch(), request.voterId());
+        } else if (message instanceof EndQuorumEpochRequestData request) {
+            var one = request.topics().get(0).partitions().get(0);
+            var successors = one.preferredCandidates().stream().map(candidate -> candidate.candidateId()).toList();
+            return described(message, one.leaderId(), one.leaderEpoch(), successors);
+        } else if (message instanceof FetchSnapshotRequestData request) {
+            var one = request.topics().get(0).partitions().get(0);
+            return described(message, one.currentLeaderEpoch(), one.snapshotId().endOffset(), one.snapshotId().epoch(), one.position());
+        } else if (message instanceof UpdateRaftVoterRequestData request) {
+            return described(message, request.currentLeaderEpoch());
+        }
+        return described(message);
+    }
+
+    /** The fields begin with the error, the leader and its epoch. mostRecords: about how many a fetch may return. */
+    static List<Object> describedResponse(ApiMessage message, int mostRecords) throws IOException {
+        short error = errorCodeOf(message);
+        if (message instanceof UpdateRaftVoterResponseData response) {
+            return described(message, nameOf(error), response.currentLeader().leaderId(), response.currentLeader().leaderEpoch());
+        } else if (error != 0) {
+            return described(message, nameOf(error), -1, -1);
+        } else if (message instanceof FetchResponseData response) {
+            var one = response.responses().get(0).partitions().get(0);
+            List<Long> offsets = load(one, mostRecords);
+            return described(message, nameOf(one.errorCode()), one.currentLeader().leaderId(), one.currentLeader().leaderEpoch(),
+                one.highWatermark(), offsets, pairOf(one.divergingEpoch().epoch(), one.divergingEpoch().endOffset()),
+                pairOf(one.snapshotId().endOffset(), one.snapshotId().epoch()));
+        } else if (message instanceof VoteResponseData response) {
+            var one = response.topics().get(0).partitions().get(0);
+            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch(), one.voteGranted());
+        } else if (message instanceof BeginQuorumEpochResponseData response) {
+            var one = response.topics().get(0).partitions().get(0);
+            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch());
+        } else if (message instanceof EndQuorumEpochResponseData response) {
+            var one = response.topics().get(0).partitions().get(0);
+            return described(message, nameOf(one.errorCode()), one.leaderId(), one.leaderEpoch());
+        } else if (message instanceof FetchSnapshotResponseData response) {
+            var one = response.topics().get(0).partitions().get(0);
+            load(one);
+            return described(message, nameOf(one.errorCode()), one.currentLeader().leaderId(), one.currentLeader().leaderEpoch());
+        }
+        return described(message, null, -1, -1);
+    }
+
+    private static short errorCodeOf(ApiMessage message) {
+        if (message instanceof FetchResponseData response) return response.errorCode();
+        if (message instanceof VoteResponseData response) return response.errorCode();
+        if (message instanceof BeginQuorumEpochResponseData response) return response.errorCode();
+        if (message instanceof EndQuorumEpochResponseData response) return response.errorCode();
+        if (message instanceof FetchSnapshotResponseData response) return response.errorCode();
+        if (message instanceof UpdateRaftVoterResponseData response) return response.errorCode();
+        if (message instanceof AddRaftVoterResponseData response) return response.errorCode();
+        if (message instanceof RemoveRaftVoterResponseData response) return response.errorCode();
+        return 0;
+    }
+
+    private static String nameOf(short error) { return error == 0 ? null : Errors.forCode(error).name(); }
+
+    private static List<Long> pairOf(long first, long second) { return first < 0 ? null : List.of(first, second); }
+
+    private static List<Object> described(ApiMessage message, Object... fields) {
+        String bytes = encoded(message, message.highestSupportedVersion());
+        return List.of(ApiKeys.forId(message.apiKey()).name, message.apiKey() + " " + bytes, fields);
+    }
+
+    /** Reads the first batches of a response from the log's file. Returns their base and end offsets, or null. */
+    private static List<Long> load(FetchResponseData.PartitionData partition, int mostRecords) throws IOException {
+        if (!(partition.records() instanceof FileRecords file)) return null;
+        ByteBuffer buffer = ByteBuffer.allocate(file.sizeInBytes());
+        if (buffer.hasRemaining()) file.readInto(buffer, 0);
+        long baseOffset = -1, endOffset = -1;
+        int size = 0;
+        for (var batch : MemoryRecords.readableRecords(buffer.duplicate()).batches()) {
+            if (size == 0) baseOffset = batch.baseOffset();
+            size += batch.sizeInBytes();
+            endOffset = batch.nextOffset();
+            if (endOffset - baseOffset >= mostRecords) break;
+        }
+        partition.setRecords(MemoryRecords.readableRecords(buffer.limit(size)));
+        return pairOf(baseOffset, endOffset);
+    }
+
+    private static void load(FetchSnapshotResponseData.PartitionSnapshot partition) throws IOException {
+        if (!(partition.unalignedRecords() instanceof UnalignedFileRecords file)) return;
+        ByteBuffer buffer = ByteBuffer.allocate(file.sizeInBytes());
+        var socket = implementation(TransferableChannel.class,
+            (transferFrom, arguments) -> (long) ((FileChannel) arguments[0]).read(buffer, (long) arguments[1]));
+        file.writeTo(socket, 0, file.sizeInBytes());
+        partition.setUnalignedRecords(MemoryRecords.readableRecords(buffer.flip()));
+    }
+
+    static String encoded(Message message, short version) {
+        var cache = new ObjectSerializationCache();
+        ByteBuffer buffer = ByteBuffer.allocate(message.size(cache, version));
+        message.write(new ByteBufferAccessor(buffer), cache, version);
+        return textOf(buffer.array());
+    }
+
+    static ApiMessage decoded(JsonNode encoded, boolean isRequest) {
+        String[] parts = encoded.asText().split(" ", 2);
+        var type = ApiMessageType.fromApiKey(Short.parseShort(parts[0]));
+        ApiMessage message = isRequest ? type.newRequest() : type.newResponse();
+        message.read(new ByteBufferAccessor(ByteBuffer.wrap(Base64.getDecoder().decode(parts[1]))), message.highestSupportedVersion());
+        return message;
+    }
+
+    static ApiMessage addition(JsonNode voter, int timeoutMs) {
+        return new AddRaftVoterRequestData().setClusterId(null).setTimeoutMs(timeoutMs).setVoterId(idOf(voter))
+            .setVoterDirectoryId(directoryOf(voter)).setListeners(endpointsOf(voter).toAddVoterRequest());
+    }
+
+    static ApiMessage removal(JsonNode voter) {
+        return new RemoveRaftVoterRequestData().setClusterId(null).setVoterId(idOf(voter)).setVoterDirectoryId(directoryOf(voter));
+    }
+
+    /** The server answers ApiVersions itself, without its Raft client. */
+    static ApiMessage versions() {
+        var response = new ApiVersionsResponseData();
+        response.supportedFeatures().add(new ApiVersionsResponseData.SupportedFeatureKey().setName("kraft.version")
+            .setMinVersion(KRAFT_VERSIONS.min()).setMaxVersion(KRAFT_VERSIONS.max()));
+        return response;
+    }
+}

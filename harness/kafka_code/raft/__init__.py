@@ -1,0 +1,1 @@
+"""Kafka's Raft client and metadata log as each node's replica."""

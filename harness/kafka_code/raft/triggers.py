@@ -1,0 +1,192 @@
+"""Finds the triggers of the known flaws of Kafka's Raft in a history. Each lasts only while its flaw can do harm."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
+from fencepost.model.raft.base import LEADER, UNATTACHED
+from fencepost.model.raft.metadata_log import LOG_FILE
+
+_MISSED, _UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-VOTER-AWAY"
+_CANDIDATE, _STORED_LEADER = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN"
+_NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
+
+
+@dataclass(slots=True)
+class _Process:
+    """What the history has shown of one process.
+
+    read_to: the highest log end before a truncation. Kafka looks for voter sets only after it.
+    request, removal: the numbers of its latest request to remove a voter, and of the one that has removed itself.
+    """
+
+    role: ev.RaftState | None = None
+    has_appended: bool = False
+    read_to: int = 0
+    request: int | None = None
+    removal: int | None = None
+    is_removal_expired: bool = False
+
+    @property
+    def leads(self) -> bool:
+        return self.role is not None and self.role.state == LEADER
+
+
+@dataclass(slots=True)
+class _UnsyncedTail:
+    """Records of an earlier process that a voter has acknowledged from its page cache, and when that mattered."""
+
+    end_offset: int
+    from_us: int
+    until_us: int | None
+    is_counted: bool = False
+
+
+def raft_triggers(events: Sequence[Event], release: str) -> list[Act]:
+    """The `triggers` of Raft. All releases that the bridge fits have the same ones."""
+    scan = _Scan({event.offset for event in events if isinstance(event, ev.RaftVoters)})
+    for event in events:
+        if event.node is not None:
+            scan.take(event, event.node)
+    return scan.acts()
+
+
+class _Scan:
+    """One pass over a history. voter_offsets: those at which any log has had a voter set."""
+
+    def __init__(self, voter_offsets: set[int]) -> None:
+        self._voter_offsets = voter_offsets
+        self._acts: list[Act] = []
+        #: (flaw, node) -> the start of a trigger that still lasts.
+        self._lasting: dict[tuple[str, int], int] = {}
+        self._processes: defaultdict[int, _Process] = defaultdict(_Process)
+        self._voters: dict[int, ev.RaftVoters] = {}
+        self._committed_voters_offset = -1
+        #: The highest end of any leader's log, and whether a voter set has been written below it.
+        self._leaders_end_offset, self._has_reused_offset = 0, False
+        self._unsynced_commits: dict[int, int] = {}
+        self._tails: list[_UnsyncedTail] = []
+        self._latest_tails: dict[int, _UnsyncedTail] = {}
+
+    def acts(self) -> list[Act]:
+        lasting = (Act(from_us, flaw, WHOLE_CLUSTER) for (flaw, _), from_us in self._lasting.items())
+        tails = (Act(tail.from_us, _UNSYNCED_START, WHOLE_CLUSTER, tail.until_us) for tail in self._tails)
+        return [*self._acts, *lasting, *tails]
+
+    def take(self, event: Event, node: int) -> None:
+        process = self._processes[node]
+        match event:
+            case ev.NodeStarted():
+                self._end(event, node, _CANDIDATE, _STORED_LEADER)
+            case ev.NodeStopped():
+                self._processes[node] = _Process()
+                self._end(event, node, _AWAY, _STAYS)
+            case ev.RaftState():
+                process.role = event
+                if not process.leads:
+                    process.removal, process.is_removal_expired = None, False
+                    self._end(event, node, _AWAY, _STAYS)
+            case ev.RaftTruncate() if process.role is not None:
+                process.read_to = max(process.read_to, event.old_end_offset)
+            case ev.RaftAppend():
+                self._on_append(event, node)
+            case ev.DerivedState(what="metadata log index") if self._has_reused_offset and node not in self._voters:
+                # The history lacks a broker's truncations. It can have had any leader's lost records.
+                self._acts.append(Act(event.time_us, _MISSED, WHOLE_CLUSTER, event.time_us))
+            case ev.Promise(what="fetch offset") if not process.has_appended and event.promised > event.durable:
+                self._on_unsynced_promise(event, node)
+            case ev.RaftHighWatermark(state="leader"):
+                self._on_commit(event, node)
+            case ev.DiskLost(wiped=False) if event.key == LOG_FILE:
+                self._on_loss(event, node)
+            case ev.ControllerRequest(api="remove-controller"):
+                process.request = event.request
+            case ev.ControllerResponse() if event.request == process.removal:
+                process.is_removal_expired = event.error is not None
+            case ev.RaftVoters():
+                self._on_voters(event, node)
+            case ev.RaftVotersCommitted():
+                self._on_voters_committed(event, node)
+            case ev.RaftFatal():
+                self._on_fatal(event, node)
+
+    def _end(self, event: Event, node: int, *flaws: str) -> None:
+        for flaw in flaws:
+            if (from_us := self._lasting.pop((flaw, node), None)) is not None:
+                self._acts.append(Act(from_us, flaw, WHOLE_CLUSTER, event.time_us))
+
+    def _on_append(self, event: ev.RaftAppend, node: int) -> None:
+        process = self._processes[node]
+        process.has_appended = True
+        if self._has_voter_set(event, process.read_to):
+            self._lasting.setdefault((_MISSED, node), event.time_us)
+        if process.leads:
+            self._has_reused_offset |= self._has_voter_set(event, self._leaders_end_offset)
+            self._leaders_end_offset = max(self._leaders_end_offset, event.end_offset)
+
+    def _has_voter_set(self, event: ev.RaftAppend, below_offset: int) -> bool:
+        return not self._voter_offsets.isdisjoint(range(event.base_offset, min(event.end_offset, below_offset)))
+
+    # --- records that are not durable -----------------------------------------------------------------------------
+
+    def _on_unsynced_promise(self, event: ev.Promise, node: int) -> None:
+        tail = self._latest_tails.get(node)
+        if tail is None or tail.end_offset != event.promised:
+            tail = self._latest_tails[node] = _UnsyncedTail(event.promised, event.time_us, None)
+            self._tails.append(tail)
+        tail.until_us = event.time_us
+
+    def _on_commit(self, event: ev.RaftHighWatermark, leader: int) -> None:
+        offset, synced = event.high_watermark, dict(event.synced)
+        if list(synced) == [leader] and synced[leader] < offset:
+            self._unsynced_commits[leader] = offset
+        else:
+            self._unsynced_commits.pop(leader, None)
+        is_early = sum(end >= offset for end in synced.values()) <= len(synced) // 2
+        for voter, tail in self._latest_tails.items():
+            if is_early and synced.get(voter, offset) < offset <= tail.end_offset:
+                tail.until_us, tail.is_counted = event.time_us, True
+
+    def _on_loss(self, event: ev.DiskLost, node: int) -> None:
+        if event.from_offset < self._unsynced_commits.get(node, 0):
+            self._lasting.setdefault((ONLY_VOTER_UNSYNCED, node), event.time_us)
+        tail = self._latest_tails.pop(node, None)
+        if tail is not None and tail.is_counted and event.from_offset < tail.end_offset:
+            tail.until_us = None
+
+    # --- removed voters -------------------------------------------------------------------------------------------
+
+    def _on_voters(self, event: ev.RaftVoters, node: int) -> None:
+        process, before = self._processes[node], self._voters.get(node)
+        self._voters[node] = event
+        if _is_voter(event):
+            self._end(event, node, _NEEDED)
+        elif before is not None and _is_voter(before) and event.offset > self._committed_voters_offset:
+            self._lasting[_NEEDED, node] = event.time_us
+            if process.leads:
+                process.removal = process.request
+                if len(event.voters) == 1:
+                    self._lasting[_AWAY, node] = event.time_us
+
+    def _on_voters_committed(self, event: ev.RaftVotersCommitted, leader: int) -> None:
+        self._committed_voters_offset = max(self._committed_voters_offset, event.offset)
+        for node, latest in self._voters.items():
+            if latest.offset <= event.offset:
+                self._end(event, node, _NEEDED)
+        if self._processes[leader].is_removal_expired:
+            self._lasting.setdefault((_STAYS, leader), event.time_us)
+
+    def _on_fatal(self, event: ev.RaftFatal, node: int) -> None:
+        role, voters = self._processes[node].role, self._voters.get(node)
+        if role is None and voters and not _is_voter(voters) and "must be in the set of voters" in event.reason:
+            self._lasting[_CANDIDATE, node] = event.time_us
+        elif role and role.state == UNATTACHED and role.leader is not None and "to be Follower" in event.reason:
+            self._lasting[_STORED_LEADER, node] = event.time_us
+
+
+def _is_voter(event: ev.RaftVoters) -> bool:
+    return any(voter[:2] == event.own[:2] for voter in event.voters)
