@@ -200,7 +200,15 @@ class BaseChecker(EventRouter):
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
         is_waived = rule.name in self.header.waived_rules and can_be_waived(rule, claim)
         finding = Finding(
-            cause, assumes, events, basis, is_on_one_branch, is_waived, rule=rule.name, key=key or event.key
+            cause,
+            assumes,
+            events,
+            basis,
+            is_on_one_branch,
+            is_waived,
+            rule=rule.name,
+            key=key or event.key,
+            is_about_recovery=claim == ClaimKind.RECOVERY,
         )
         decision = self.state.policy.decide(finding)
         if decision.reason is None:

@@ -43,6 +43,10 @@ def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reas
         return cause.reason
     # Ask whether a catastrophic fault would explain missing records of this partition after the last event.
     at_the_end = Finding(
-        NO_CAUSE, assumes=INTACT_RECORDS, events=(NEVER,), basis=basis_of(state, ClaimKind.RECOVERY, [partition])
+        NO_CAUSE,
+        assumes=INTACT_RECORDS,
+        events=(NEVER,),
+        basis=basis_of(state, ClaimKind.RECOVERY, [partition]),
+        is_about_recovery=True,
     )
     return state.policy.decide(at_the_end).reason

@@ -85,7 +85,7 @@ class Catastrophes:
     def __init__(self, header: Header) -> None:
         self.consumes = frozenset({*header.beyond, "disk-lost", Recovered.F})
         if header.beyond:
-            self.consumes |= {ev.RaftState.F, ev.RaftHighWatermark.F, ev.ZkState.F}
+            self.consumes |= {ev.LogOpened.F, ev.RaftState.F, ev.RaftHighWatermark.F, ev.ZkState.F}
         #: The event in which all servers ran and agreed again.
         self.recovered: Event | None = None
         #: Whether a finding has shown that the loss of the quorum's disks had an effect.
@@ -94,6 +94,8 @@ class Catastrophes:
         #: partition -> the index of the event in which it first lost records; node -> that in which its clock was moved
         self.damaged_logs: dict[str, int] = {}
         self.moved_clocks: dict[int, int] = {}
+        #: partition -> since when a replica has a corrupt batch that Kafka's recovery does not check
+        self.unreadable_logs: dict[str, Destruction] = {}
         #: The voters and ZooKeeper servers. A broker's copy of the metadata log decides nothing.
         self._voters = {*header.voters, *header.controllers, *header.zookeepers}
         self._size = len(header.zookeepers or header.voters or header.controllers)
@@ -111,6 +113,8 @@ class Catastrophes:
             self._take_fault(event)
         elif isinstance(event, DiskLost) and event.node in self._hit:
             self._take_loss(event, Destruction(event, self._hit[event.node]))
+        elif isinstance(event, ev.LogOpened) and event.corrupt_offset is not None and event.node in self._hit:
+            self.unreadable_logs.setdefault(event.key, Destruction(event, self._hit[event.node]))
         elif isinstance(event, Recovered):
             self.recovered = event
         elif isinstance(event, ev.RaftState | ev.ZkState):
@@ -136,6 +140,13 @@ class Catastrophes:
             return any(node in basis.nodes and index <= max(events) for node, index in self.moved_clocks.items())
         self.has_lost_metadata |= assumption == Assumption.METADATA
         return True
+
+    def is_unreadable(self, events: Sequence[int], basis: Basis) -> bool:
+        """Whether a log that the finding rests on had a corrupt batch by then. No restart repairs that."""
+        return any(
+            since.event.index <= max(events) and (basis.logs is None or log in basis.logs)
+            for log, since in self.unreadable_logs.items()
+        )
 
     def _take_role(self, event: ev.RaftState | ev.ZkState) -> None:
         if isinstance(event, ev.RaftState) and event.voter:

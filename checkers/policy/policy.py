@@ -30,6 +30,7 @@ class Finding(NamedTuple):
     is_on_one_branch: it rests only on one branch of the metadata log, so forgotten metadata cannot explain it.
     is_waived: its rule can be waived, and a plugin's change breaks it on purpose.
     rule, key: the name of its rule, and the partition or other object that it is about.
+    is_about_recovery: it says only that something did not succeed in time.
     """
 
     cause: Cause
@@ -40,6 +41,7 @@ class Finding(NamedTuple):
     is_waived: bool = False
     rule: str = ""
     key: str | None = None
+    is_about_recovery: bool = False
 
 
 class Decision(NamedTuple):
@@ -127,7 +129,10 @@ def _operators_damage(policy: Policy, finding: Finding, decision: Decision) -> D
 
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
-    """A finding is expected if a catastrophic fault has destroyed what it rests on, until all servers recover."""
+    """A finding is expected if a catastrophic fault has destroyed what it rests on, until all servers recover.
+
+    A corrupt batch that Kafka's recovery skips stays. It explains only findings about recovery that rest on its log.
+    """
     assumes = [
         assumption
         for assumption in finding.assumes
@@ -136,6 +141,7 @@ def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) ->
     is_void = any(
         policy.catastrophes.has_destroyed(assumption, finding.events, finding.basis) for assumption in assumes
     )
+    is_void |= finding.is_about_recovery and policy.catastrophes.is_unreadable(finding.events, finding.basis)
     return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
 
 

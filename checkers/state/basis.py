@@ -26,7 +26,7 @@ def basis_of(
 
     They are computed only after a catastrophic fault, because they do not matter otherwise.
     """
-    if not state.policy.catastrophes.destroyed:
+    if not (state.policy.catastrophes.destroyed or state.policy.catastrophes.unreadable_logs):
         return Basis()
     logs = _logs(state, claim, [subject for subject in subjects if subject])
     if state.timeline.header.target is not None:

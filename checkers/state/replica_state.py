@@ -191,7 +191,7 @@ class ReplicaState(EventRouter):
 
     @handles()
     def _log_opened(self, event: ev.LogOpened) -> None:
-        _, log = self._replica(event)
+        partition, log = self._replica(event)
         log.hosted = True
         if self._hides_restores and not log.entries:
             former = (fault.entries for fault in reversed(log.faults) if fault.from_offset == 0)
@@ -199,10 +199,13 @@ class ReplicaState(EventRouter):
                 : event.end_offset
             ]
             _note_refetched(log)
+        while log.end < event.end_offset == event.log_start_offset:  # OnlyExpiredPrefixDeleted reports this start
+            log.entries.append((log.entries[-1] if log.entries else partition.root).child(-1, "(skipped)"))
         if event.end_offset > log.end:
             opened = f"replica {event.node} of {event.key} opened a log that ends at {event.end_offset}"
             raise ContradictoryHistoryError(f"{opened}, but it wrote only to {log.end}")
         log.cut(event.end_offset)
+        log.former_start, log.start = log.start, event.log_start_offset if log.entries else 0
         log.high_watermark = event.high_watermark
 
     @handles()

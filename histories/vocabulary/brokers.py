@@ -125,10 +125,12 @@ class ReplicaStopped(ReplicaEvent, f="replica-stopped"):
 class LogOpened(LogPosition, f="log-opened"):
     """A broker opened a log.
 
-    That happens after the broker starts, and when it is assigned a new replica.
+    That happens after the broker starts, and when it is assigned a new replica. `corrupt_offset` is that of the
+    first batch with a wrong checksum that its recovery has not checked.
     """
 
     log_start_offset: int
+    corrupt_offset: int | None = None
 
 
 class LogAppend(RecordsEvent, f="log-append"):

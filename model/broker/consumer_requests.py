@@ -7,7 +7,7 @@ for one partition.
 Source: ReplicaManager.fetchMessages, fetchOffset, lastOffsetForLeaderEpoch.
 """
 
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.storage.replica_log import ReplicaLog

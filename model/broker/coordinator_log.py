@@ -11,7 +11,7 @@ check the epoch here, because it handles a partition's elections, resignations a
 
 from typing import Any, NamedTuple
 
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER, VerificationGuard
 from fencepost.model.broker.verification import TransactionVerifier

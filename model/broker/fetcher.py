@@ -62,6 +62,10 @@ class ReplicaFetcher(Component):
         """Do nothing: the fetcher does not depend on the time of the last response."""
 
     def _fetch(self) -> None:
+        for partition in self._partitions.values():
+            if partition.log.blocked:  # and with it this thread, for all its partitions
+                partition.log.after_syncs(self._fetch)
+                return
         ready = self._ready_requests()
         if ready:
             wait_us = self._config.replica_fetch_wait_max_us

@@ -14,7 +14,7 @@ something changes (`kernel.long_poll`).
 
 from operator import attrgetter
 
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.long_poll import IdlePoll

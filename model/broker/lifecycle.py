@@ -33,8 +33,6 @@ RECOVERY = "RECOVERY"
 RUNNING = "RUNNING"
 PENDING_CONTROLLED_SHUTDOWN = "PENDING_CONTROLLED_SHUTDOWN"
 SHUTTING_DOWN = "SHUTTING_DOWN"
-#: The name of the clean-shutdown file.
-CLEAN_SHUTDOWN = "clean-shutdown"
 
 
 class LifecycleOwner(Protocol):
@@ -80,7 +78,6 @@ class BrokerLifecycle:
         #: A heartbeat became due while another was in flight; it is sent right after the response.
         self._is_overdue = False
         self._got_shutdown_answer = False
-        self._clean_shutdown = node.disk.cell(CLEAN_SHUTDOWN, -1)
         stream = node.simulation.streams(f"incarnation {node.node_id}")
         self.incarnation_id = f"{node.node_id}-{stream.bits(32):08x}"
         self.broker_epoch = -1
@@ -89,11 +86,10 @@ class BrokerLifecycle:
         #: (topic id, partition) of the replicas in failed log directories; every heartbeat names them.
         self.offline_replicas: tuple[tuple[str, int], ...] = ()
 
-    def start(self) -> None:
-        """Start the registration."""
+    def start(self, previous_broker_epoch: int = -1) -> None:
+        """Start the registration. previous_broker_epoch: that of the last process, if it has shut down cleanly."""
         self._observe_state()
-        self._previous_broker_epoch = self._clean_shutdown.value
-        self._clean_shutdown.write(-1)
+        self._previous_broker_epoch = previous_broker_epoch
         self._node.schedule(self._config.initial_broker_registration_timeout_us, self._time_registration_out)
         self._register()
 
@@ -121,14 +117,6 @@ class BrokerLifecycle:
         if self.state != SHUTTING_DOWN:
             self._enter(SHUTTING_DOWN)
             self._owner.on_shut_down()
-
-    def write_clean_shutdown(self) -> None:
-        """Write the clean-shutdown file with the broker epoch.
-
-        It is valid only if every log directory has it (LogManager.readBrokerEpochFromCleanShutdownFiles).
-        """
-        if not self._node.disk.failed_directories:
-            self._clean_shutdown.write(self.broker_epoch)
 
     def report_offline(self, replicas: tuple[tuple[str, int], ...]) -> None:
         """Send a heartbeat with these offline replicas at once (BrokerLifecycleManager.propagateDirectoryFailure)."""

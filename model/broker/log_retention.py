@@ -47,6 +47,7 @@ class LogRetention:
         if settings.is_tiered:
             self._delete_local_copies(partition, settings)
             return
+        partition.log.remove_old_segments()
         if settings.deletes and settings.retention_bytes >= 0:
             partition.delete_before(self.start_by_size(partition, settings.retention_bytes), "size")
         if settings.deletes and settings.retention_us >= 0:
@@ -65,7 +66,7 @@ class LogRetention:
                 break
             if segment.end_offset > log.remote_end_offset:
                 if segment.is_active:
-                    log.roll()  # only a closed segment is copied
+                    log.roll(log.end_offset)  # only a closed segment is copied
                 break
             start_offset = segment.end_offset
         log.delete_local_before(start_offset)

@@ -7,7 +7,7 @@ have failed. Brokers trust each other, so the request is not authorised.
 from collections.abc import Callable
 
 from fencepost.model.broker.coordinator_log import CoordinatorLog
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors

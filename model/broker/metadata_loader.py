@@ -11,6 +11,7 @@ the broker also writes snapshots, unless a controller in the same process does.
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from fencepost.model.broker.storage.log_directory import wait_for_disk
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
@@ -19,8 +20,6 @@ from fencepost.model.metadata.records import NO_LEADER_CHANGE, WITHOUT_METADATA,
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.base import Replica
-
-_LOG_DIRECTORY = "log-directory"
 
 
 class MetadataPublisher(Protocol):
@@ -183,7 +182,7 @@ class MetadataLoader:
         if any(name not in disk.files for name in files):
             # Deleting a log syncs its directory on this thread (LogManager.asyncDelete). Only a stall makes that slow.
             self._is_syncing = True
-            disk.fsync(disk.cell(_LOG_DIRECTORY, None), self._node.schedule, self._on_directory_synced)
+            wait_for_disk(self._node, self._on_directory_synced)
 
     def _on_directory_synced(self) -> None:
         self._is_syncing = False

@@ -63,6 +63,8 @@ class Partition(PartitionLog):
     def _begin_epoch(self, was_leader: bool) -> None:
         self.epoch_start_offset = self.log.end_offset
         self.log.assign_epoch(self.leader_epoch, self.log.end_offset)
+        if self.log.blocked:
+            self.log.after_syncs(self.maybe_advance_high_watermark)
         now_us = self._node.wall_us
         self.followers = {
             replica: self.follower_at_epoch_start(replica, now_us if replica in self.isr else NEVER_US, was_leader)

@@ -188,7 +188,8 @@ class PartitionIsr(PartitionCore):
 
     def maybe_advance_high_watermark(self) -> None:
         """Advance the high watermark to the lowest end offset among the replicas that it waits for."""
-        candidate = self.log.end_offset
+        log = self.log
+        candidate = min(log.blocked[0].from_offset, log.end_offset) if log.blocked else log.end_offset
         if self.high_watermark >= candidate or self.role != LEADER:
             return
         for replica, follower in self.followers.items():

@@ -50,10 +50,15 @@ class PartitionLog(PartitionProducers):
         )
 
     def append_as_leader(self, batch: RecordBatch) -> None:
-        """Append the result of `next_batch`. With a single replica, the high watermark advances at once."""
+        """Append the result of `next_batch`. With a single replica, only a sync delays the commit."""
         self._append(batch)
-        self._flush_if_due()
+        self._flush_if_due(batch.base_offset)
         self._node.at_point("broker.appended")
+        if self.log.blocked:
+            self._manager.follower_fetches.note_change(self.name)  # a fetch reads without the log's lock
+        self.log.after_syncs(self._after_append)
+
+    def _after_append(self) -> None:
         self.maybe_advance_high_watermark()
         self._manager.follower_fetches.complete(self)
 
@@ -64,7 +69,7 @@ class PartitionLog(PartitionProducers):
         assert batches[0].base_offset >= self.log.end_offset, f"{self.name}: the fetched batches overlap the log"
         for batch in batches:
             self._append(batch, batch is batches[0])
-        self._flush_if_due()
+        self._flush_if_due(batches[0].base_offset)
         self._node.at_point("broker.follower-appended")
 
     def _append(self, batch: RecordBatch, is_first: bool = True) -> None:
@@ -80,10 +85,10 @@ class PartitionLog(PartitionProducers):
         if self.guards and batch.is_transactional:
             self.release_guard(batch)
 
-    def _flush_if_due(self) -> None:
+    def _flush_if_due(self, from_offset: int) -> None:
         """Sync the log before any response if flush.messages is reached (UnifiedLog.append)."""
         if self.log.unflushed >= self.flush_messages():
-            self.log.flush()
+            self.log.flush_blocking(from_offset)
 
     def truncate_to(self, end_offset: int) -> None:
         """Truncate the log to the last whole batch, and lower the high watermark if necessary."""
@@ -100,6 +105,8 @@ class PartitionLog(PartitionProducers):
         """Raise the log start offset, unless it is that high already. why: as in the observation `log-start`."""
         if start_offset > self.log.start_offset:
             self.log.delete_before(start_offset, why)
+            if self._manager.log_settings.of(self.topic).is_tiered:
+                self.log.delete_local_before(start_offset)
             self._manager.on_log_start(self)
 
     def restore(self, segment_id: str, data: SegmentData, log_start_offset: int, end_offset: int) -> None:

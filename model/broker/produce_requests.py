@@ -1,11 +1,11 @@
 """Handles Produce (ReplicaManager.appendRecords).
 
-With acks=all the response waits until the high watermark has passed the records; with acks=1 it is sent at once. A
+With acks=all the response waits until the high watermark has passed the records; with acks=1 only for a sync. A
 duplicate batch of an idempotent producer is not appended again, and gets the offset of the first copy. The first batch
 of a transaction waits for its verification, and all checks of the append come after that.
 """
 
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER, VerificationGuard
@@ -96,7 +96,7 @@ class ProduceRequests:
                 batch.leader_epoch,
             )
         else:
-            self._answer(None, reply, request, stored.base_offset, batch.leader_epoch)
+            partition.log.after_syncs(self._answer, None, reply, request, stored.base_offset, batch.leader_epoch)
 
     def _refusal(self, partition: Partition | None, request: ProduceRequest) -> str | None:
         if partition is None:

@@ -12,11 +12,12 @@ from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.coordinator_log import CoordinatorLog
-from fencepost.model.broker.directories import HighWatermarkCheckpoint, HostedPartitions, LogDirectory
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.follower_fetches import FollowerFetches
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.log_cleaner import LogCleaner
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.log_retention import LogRetention
 from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.marker_requests import MarkerRequests
@@ -59,8 +60,7 @@ class ReplicaManager(HostedPartitions, Component):
         controller_channel: RequestChannel,
         settings: DynamicSettings,
     ) -> None:
-        self._logs = LogDirectory(node, config.log_directories)
-        super().__init__(image, self._logs.directories)
+        super().__init__(image, composer(LogManager)(node, config))
         self._node = node
         self._config = config
         self._composer = composer
@@ -70,7 +70,6 @@ class ReplicaManager(HostedPartitions, Component):
         self._hosted: dict[tuple[str, int], str] = {}
         self.controller_channel = WitnessedChannel(controller_channel, self.partitions, self._hosted)
         self._fetchers: dict[int, ReplicaFetcher] = {}
-        self._checkpoint = HighWatermarkCheckpoint(node)
         self.log_settings = composer(TopicSettings)(node.node_id, config, settings)
         self._cleaner = composer(LogCleaner)(node, config, composer, self.log_settings, self.partitions)
         self._retention = composer(LogRetention)(node, config, self.log_settings, self.partitions)
@@ -89,12 +88,11 @@ class ReplicaManager(HostedPartitions, Component):
 
         A new topic may have the name of a stray log (KAFKA-14616).
         """
-        for name in self.stray_logs():
-            self._logs.delete(name)
+        self.logs.delete_strays(self.stray_logs())
 
     def log_names(self) -> list[str]:
         """The names of all logs on disk, `orders-0/<topic id>`, sorted."""
-        return self._logs.names()
+        return self.logs.names()
 
     def stray_logs(self) -> list[str]:
         """Return the names of the logs that metadata does not assign to this broker."""
@@ -119,6 +117,11 @@ class ReplicaManager(HostedPartitions, Component):
         self._retention.start()
         if self._config.log_flush_scheduler_interval_us < NEVER:
             self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
+
+    def shut_down(self, broker_epoch: int) -> None:
+        """Write the last checkpoints, and the clean-shutdown files with this epoch. The process then exits."""
+        self.logs.checkpoint_high_watermarks(self._high_watermarks(), is_final=True)
+        self.logs.shut_down(broker_epoch)
 
     def describe(self) -> dict[str, Any]:
         """The replicas' states as plain data."""
@@ -180,7 +183,7 @@ class ReplicaManager(HostedPartitions, Component):
 
     def take_role(self, topic: str, topic_id: str, index: int, state: PartitionRegistration) -> None:
         """Become leader or follower as the state says. A state with older epochs is ignored."""
-        if self._node.disk.failed_directories and self.directories.is_offline(f"{topic}-{index}/{topic_id}"):
+        if self.logs.is_offline(f"{topic}-{index}/{topic_id}"):
             return
         self.follower_fetches.note_change(f"{topic}-{index}")
         partition = self._host(topic, topic_id, index)
@@ -211,7 +214,7 @@ class ReplicaManager(HostedPartitions, Component):
         if partition is None:
             log = self.open_log(name, topic_id)
             partition = self._composer(Partition)(self._node, self._config, self, topic, topic_id, index, log)
-            partition.high_watermark = self._checkpoint.high_watermark(log)
+            partition.high_watermark = log.checkpointed_high_watermark
             self.partitions[name] = partition
             self._hosted[(topic_id, index)] = name
             value = {
@@ -220,24 +223,26 @@ class ReplicaManager(HostedPartitions, Component):
                 "end_offset": log.end_offset,
                 "high_watermark": partition.high_watermark,
             }
+            if (intact_end := log.intact_end(log.start_offset, log.end_offset)) < log.end_offset:
+                value["corrupt_offset"] = intact_end
             self._node.observe("log-opened", key=name, value=value)
             partition.observe_derived_state()
         return partition
 
     def open_log(self, name: str, topic_id: str) -> ReplicaLog:
         """Open a log at its stored log start offset, which is below its first segment if it is tiered (LogLoader)."""
-        return self._logs.open(name, topic_id)
+        return self.logs.open(name, topic_id)
 
     def offline_replicas(self) -> tuple[tuple[str, int], ...]:
         """(topic id, partition) of the logs in failed directories."""
-        names = [log.partition("/") for log in self.directories.offline_logs()]
+        names = [log.partition("/") for log in self.logs.offline_logs()]
         return tuple((topic_id, index_of(name)) for name, _, topic_id in names)
 
     def stop_offline_replicas(self) -> None:
         """Stop the replicas in failed directories (ReplicaManager.handleLogDirFailure)."""
         for topic_id, index in self.offline_replicas():
             self.stop(topic_id, index)
-        self.directories.wipe_lost(self._config.metadata_log_directory)
+        self.logs.wipe_destroyed()
 
     def stop(self, topic_id: str, index: int) -> None:
         """Stop the replica, and delete its log unless that is in a failed directory."""
@@ -251,8 +256,8 @@ class ReplicaManager(HostedPartitions, Component):
         partition.role = None
         partition.fail_waiting(self.missing_error(partition.topic, index))
         self._drop_waiting_fetches(partition)
-        value = {"topic_id": topic_id, "deleted": not self.directories.is_offline(partition.log.name)}
-        self._logs.delete(partition.log.name)
+        value = {"topic_id": topic_id, "deleted": not self.logs.is_offline(partition.log.name)}
+        self.logs.delete(partition.log.name)
         self._node.observe("replica-stopped", key=name, value=value, leader_epoch=partition.leader_epoch)
         for listener in self.partition_listeners:
             listener.on_resign(partition.topic, index, None)
@@ -260,12 +265,12 @@ class ReplicaManager(HostedPartitions, Component):
     def logged_topic_id(self, topic: str, index: int) -> str | None:
         """The topic id of the topic-partition's log, hosted or left on disk; None without one."""
         partition = self.partitions.get(f"{topic}-{index}")
-        return self._logs.topic_id(f"{topic}-{index}") if partition is None else partition.topic_id
+        return self.logs.topic_id(f"{topic}-{index}") if partition is None else partition.topic_id
 
     def delete_log(self, topic: str, topic_id: str, index: int, leader_epoch: int) -> None:
         """Delete a log that is on disk but has no running replica."""
         name = f"{topic}-{index}"
-        self._logs.delete(f"{name}/{topic_id}")
+        self.logs.delete(f"{name}/{topic_id}")
         value = {"topic_id": topic_id, "deleted": True}
         self._node.observe("replica-stopped", key=name, value=value, leader_epoch=leader_epoch)
 
@@ -332,10 +337,14 @@ class ReplicaManager(HostedPartitions, Component):
         Kafka runs it once soon after the broker starts.
         """
         for partition in self.partitions.values():
-            if self._node.wall_us - partition.log.flushed_us >= partition.flush_us():
+            if self._node.wall_us - partition.log.flushed_us >= partition.flush_us() and partition.log.unflushed:
                 partition.log.flush()
         self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
 
+    def _high_watermarks(self) -> dict[str, int]:
+        return {partition.log.name: partition.high_watermark for partition in self.partitions.values()}
+
     def _write_checkpoint(self) -> None:
-        if self._checkpoint.write(self.partitions.values(), self.directories.offline_logs()):
+        if not self._node.disk.write_fails("replication-offset-checkpoint"):
+            self.logs.checkpoint_high_watermarks(self._high_watermarks())
             self._node.schedule(self._config.replica_high_watermark_checkpoint_interval_us, self._write_checkpoint)

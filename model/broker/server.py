@@ -14,6 +14,7 @@ from fencepost.model.broker.lifecycle import RECOVERY, RUNNING, STARTING, Broker
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.broker.receipts import RecordingPublisher
 from fencepost.model.broker.share.apis import ShareApis
+from fencepost.model.broker.storage.log_directory import wait_for_disk
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
@@ -65,7 +66,7 @@ class BrokerServer(KafkaApis):
 
     def start(self) -> None:
         self.lifecycle.offline_replicas = self.replica_manager.offline_replicas()
-        self.lifecycle.start()
+        self.lifecycle.start(self.replica_manager.logs.previous_broker_epoch())
 
     def on_log_directory_failure(self) -> None:
         """Stop the directory's replicas, and report them in a heartbeat."""
@@ -133,7 +134,8 @@ class BrokerServer(KafkaApis):
         self.producer_ids.broker_epoch = broker_epoch
 
     def on_caught_up(self) -> None:
-        """Publish the metadata, start the replicas and open the listener."""
+        """Load the logs, publish the metadata, start the replicas and open the listener."""
+        self.replica_manager.logs.load()
         self.replica_manager.delete_stray_logs()
         self.loader.start_publishing()
         self.replica_manager.start()
@@ -143,8 +145,8 @@ class BrokerServer(KafkaApis):
         self.open_listener()
 
     def on_shut_down(self) -> None:
-        self.lifecycle.write_clean_shutdown()
-        self._end(CLEAN)
+        self.close_listener()
+        wait_for_disk(self._node, self._on_end, CLEAN)
 
     def on_registration_timeout(self) -> None:
         self._end(UNREGISTERED)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC, group_partition
-from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.hosted_partitions import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import VerificationGuard
 from fencepost.model.configuration.modelled import KafkaConfig

@@ -8,9 +8,8 @@ committed. Data in flight at that moment can still be lost; the checkers recogni
 from collections.abc import Iterable
 
 from fencepost.histories.recorder import SkipReason
-from fencepost.model.broker.directories import Directories
 from fencepost.model.broker.kafka_apis import KafkaApis
-from fencepost.model.broker.lifecycle import CLEAN_SHUTDOWN
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -55,13 +54,13 @@ class DiskFaults:
         self.fail_disk(node_id, BROKEN)
         self.node(node_id).lose_log_directory()
 
-    def _directories(self, node_id: int) -> Directories:
-        return Directories(self.node(node_id), self.config.log_directories)
+    def _logs(self, node_id: int) -> LogManager:
+        return LogManager(self.node(node_id), self.config)
 
     def log_directories(self, node_id: int) -> dict[int, list[str]]:
         """The index of each working log directory of a broker -> the topic-partitions in it."""
-        directories = self._directories(node_id)
-        return {index: [log.partition("/")[0] for log in directories.logs_in(index)] for index in directories.working()}
+        online = self._logs(node_id).online()
+        return {index: [log.partition("/")[0] for log in sorted(one.logs)] for index, one in online.items()}
 
     def survives_without(self, index: int) -> bool:
         """Return whether a broker keeps running when this log directory fails and another one works."""
@@ -73,24 +72,21 @@ class DiskFaults:
         is_lost: the data in the directory is lost too.
         Kafka notices the failure at its next access to the directory, within seconds. This broker notices at once.
         """
-        node, directories = self.node(node_id), self._directories(node_id)
-        node.disk.failed_directories[index] = is_lost
-        if not directories.working() or not self.survives_without(index):
+        node, logs = self.node(node_id), self._logs(node_id)
+        directory = logs.directories[index]
+        directory.is_offline, directory.is_destroyed = True, is_lost
+        if not logs.online() or not self.survives_without(index):
             node.kill()
-            directories.wipe_lost(self.config.metadata_log_directory)
+            logs.wipe_destroyed()
         elif node.paused:
             node.schedule(0, self.running_brokers()[node_id].on_log_directory_failure)
         else:
             self.running_brokers()[node_id].on_log_directory_failure()
-        if CLEAN_SHUTDOWN in node.disk.files:
-            node.disk.cell(CLEAN_SHUTDOWN, -1).write(-1)
         return node.running
 
     def repair_log_directory(self, node_id: int, index: int) -> None:
         """Let a failed log directory of a stopped broker work again."""
-        directories = self._directories(node_id)
-        directories.wipe_lost(self.config.metadata_log_directory)
-        directories.repair(index)
+        self._logs(node_id).repair(index)
 
     def power_off_in_write(self, node_id: int) -> None:
         """Cut the host's power in the middle of a write. The data before that write survives."""
@@ -105,25 +101,35 @@ class DiskFaults:
         files = self.node(node_id).disk.files
         return [name for name in sorted(files) if isinstance(log := files[name], LogFile) and log.entries]
 
-    def corrupt_record(self, node_id: int, log: str, number: int) -> None:
-        """Flip a bit in one record of the log. The random `number` selects the record."""
-        file = self.node(node_id).disk.log(log)
-        file.damage(file.start_offset + number % (file.end_offset - file.start_offset))
+    def corrupt_record(self, node_id: int, log: str, number: int, is_anywhere: bool = True) -> None:
+        """Flip a bit in one record of the log. The random `number` selects the record.
 
-    def repair_last_copies(self, node_id: int) -> None:
-        """Undo the corruption of each log whose recovery would now lose committed data.
-
-        Since the corruption, other nodes may have lost their copies, or never received the later records.
+        is_anywhere: if False, it is one that the recovery after a crash checks, if there is any.
         """
+        node = self.node(node_id)
+        file = node.disk.log(log)
+        first = 0 if is_anywhere else node.first_checked_offsets().get(log, 0)
+        first = first if file.start_offset < first < file.end_offset else file.start_offset
+        file.damage(first + number % (file.end_offset - first))
+
+    def undo_lasting_damage(self, node_id: int) -> None:
+        """Undo the corruption that a restart would not repair: its recovery would skip it, or lose committed data.
+
+        Since the corruption, the recovery point may have moved on. Other nodes may have lost their copies, or never
+        received the later records.
+        """
+        node = self.node(node_id)
+        first_checked = node.first_checked_offsets()
         for log in self.logs_on(node_id):
-            file = self.node(node_id).disk.log(log)
-            if file.damaged_from is not None and self.last_copy_on(node_id, log) is not None:
-                file.damaged_from = None
+            file = node.disk.log(log)
+            if file.damaged and self.last_copy_on(node_id, log) is not None:
+                file.damaged = []
+            file.damaged = [offset for offset in file.damaged if offset >= first_checked.get(log, 0)]
 
     def is_damaged_on_others(self, node_id: int, log: str, holders: Iterable[int]) -> bool:
         """Return whether another of the `holders` has a corrupt copy of the log."""
         copies = (self.node(other).disk.files.get(log) for other in holders if other != node_id)
-        return any(isinstance(copy, LogFile) and copy.damaged_from is not None for copy in copies)
+        return any(isinstance(copy, LogFile) and copy.damaged for copy in copies)
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
         """Return why losing this log (None: the whole disk) could lose committed data; None if other nodes hold it."""

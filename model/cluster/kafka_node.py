@@ -1,8 +1,9 @@
 """A Kafka process in KRaft mode: a controller, a broker, or both in one (process.roles)."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.server import CLEAN, UNREGISTERED, BrokerServer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.quorum_controller import QuorumController
@@ -105,7 +106,12 @@ class KafkaNode(Node):
         if how == "shutdown":
             for file in self.disk.files.values():
                 file.synced(file.written())
+            if self.broker is not None:
+                self.broker.replica_manager.shut_down(self.broker.lifecycle.broker_epoch)
         self.raft = self.controller = self.broker = None
+
+    def first_checked_offsets(self) -> Mapping[str, int]:
+        return LogManager(self, self.config).first_checked_offsets() if self.is_broker else {}
 
     def begin_controlled_shutdown(self) -> None:
         """Handle SIGTERM (KafkaRaftServer.shutdown).

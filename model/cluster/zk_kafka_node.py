@@ -3,8 +3,10 @@
 The process exits if its previous session still holds its registration. A supervisor then restarts it.
 """
 
+from collections.abc import Mapping
 from typing import Any
 
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
@@ -59,7 +61,12 @@ class ZkKafkaNode(Node):
         if how == "shutdown":
             for file in self.disk.files.values():
                 file.synced(file.written())
+            if self.broker is not None:
+                self.broker.replica_manager.shut_down(broker_epoch=-1)
         self.broker = None
+
+    def first_checked_offsets(self) -> Mapping[str, int]:
+        return LogManager(self, self.config).first_checked_offsets()
 
     def shut_down(self) -> None:
         """Stop the process. If the stop was not requested, the supervisor restarts it."""

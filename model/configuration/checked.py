@@ -46,7 +46,9 @@ _ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable", 
 _VARIABLE = re.compile(r"\$\{([^}:]*):[^}]*\}")
 #: The periods of loops. Kafka accepts 0 for them, but then the simulation's clock would never advance.
 _LOOP_PERIODS = (
+    "log.flush.offset.checkpoint.interval.ms",
     "log.flush.scheduler.interval.ms",
+    "log.flush.start.offset.checkpoint.interval.ms",
     "replica.fetch.wait.max.ms",
     "replica.high.watermark.checkpoint.interval.ms",
     "replica.lag.time.max.ms",

@@ -137,6 +137,10 @@ class KafkaConfig:
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
+    log_flush_offset_checkpoint_interval_us: int = _ms("log.flush.offset.checkpoint.interval.ms", 60_000, 6000)
+    log_flush_start_offset_checkpoint_interval_us: int = _ms(
+        "log.flush.start.offset.checkpoint.interval.ms", 60_000, 6000
+    )
     # Tiered storage (KIP-405)
     remote_storage_enable: bool = _flag("remote.log.storage.system.enable", False)
     remote_task_interval_us: int = _ms("remote.log.manager.task.interval.ms", 30_000, 200, low=1)

@@ -125,7 +125,7 @@ class Host:
         file = self._node.disk.cell(_file_name(name), ())
         file.write((deepcopy(value),))
         jitter = self._node.simulation.streams(f"plugin disk {self.node_id}")  # the model's syncs keep their times
-        self._node.disk.fsync(file, self._node.schedule, method or _ignore, *arguments, stream=jitter)
+        self._node.disk.fsync(file, self._node.schedule, method, *arguments, stream=jitter)
 
 
 def _positive_us(time: int | str, what: str) -> int:
@@ -142,10 +142,6 @@ def _check_own(kind: object) -> None:
 
 def _file_name(name: str) -> str:
     return f"{name}.plugin"
-
-
-def _ignore(*_: object) -> None:
-    """Stand in for a callback that the change has not given."""
 
 
 class Component:

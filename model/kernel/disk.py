@@ -6,15 +6,15 @@ its unsynced tail, because the operating system may have written some of it back
 counts as written back (Linux's vm.dirty_expire_centisecs). Timestamped marks find that data, so no timer is needed.
 
 A disk can be slow, stall its fsyncs, or fail. A write to a failed disk ends the process (see
-`fencepost.model.kernel.node`). A damaged entry stays in its log until the process ends. The next process would find the
-wrong checksum and truncate the log there. No process reads the disk in between, so the model truncates the log, and
-records the loss, when the old process ends.
+`fencepost.model.kernel.node`). A damaged entry stays in its log until a recovery verifies its checksum, and truncates
+the log there. No process reads the disk before the next one starts, so the model does that, and records the loss, when
+the old process ends.
 
 Simplifications: files do not share a journal, and a truncation is durable at once. On a real disk the truncated tail
 could reappear after a power loss. Kafka's recovery treats it like any other uncommitted suffix.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from fencepost.model.kernel.randomness import Stream
@@ -48,7 +48,7 @@ class LogFile(Generic[V]):
 
     entries: the content as seen through the page cache. The first entry is at `start_offset`.
     synced_end_offset: all entries below it are durable.
-    damaged_from: the offset of the first entry with a wrong checksum, or None.
+    damaged: the offsets of the entries with a wrong checksum, ascending.
     """
 
     CONTENT: ClassVar[str] = "log"
@@ -58,7 +58,7 @@ class LogFile(Generic[V]):
         "_truncations",
         "_write_offset",
         "_write_us",
-        "damaged_from",
+        "damaged",
         "entries",
         "start_offset",
         "synced_end_offset",
@@ -71,7 +71,7 @@ class LogFile(Generic[V]):
         self._dirty_expire_us = dirty_expire_us
         self._marks: list[tuple[int, int]] = []
         self._truncations = 0
-        self.damaged_from: int | None = None
+        self.damaged: list[int] = []
         #: The time and first offset of the last write. All appends of one instant count as one write.
         self._write_us = self._write_offset = -1
 
@@ -115,8 +115,7 @@ class LogFile(Generic[V]):
         self._marks = [(time_us, min(end, end_offset)) for time_us, end in self._marks]
         self._truncations += 1
         self._write_offset = min(self._write_offset, end_offset)
-        if self.damaged_from is not None and self.damaged_from >= end_offset:
-            self.damaged_from = None
+        self.damaged = [offset for offset in self.damaged if offset < end_offset]
 
     def delete_before(self, start_offset: int) -> None:
         """Drop every entry below `start_offset`."""
@@ -127,8 +126,7 @@ class LogFile(Generic[V]):
     def _note_start(self, start_offset: int) -> None:
         self.start_offset = max(self.start_offset, start_offset)
         self.synced_end_offset = max(self.synced_end_offset, self.start_offset)
-        if self.damaged_from is not None and self.damaged_from < self.start_offset:
-            self.damaged_from = None
+        self.damaged = [offset for offset in self.damaged if offset >= self.start_offset]
 
     def reset(self, start_offset: int) -> None:
         """Drop all entries and continue at `start_offset`, for example after a snapshot was installed."""
@@ -136,7 +134,7 @@ class LogFile(Generic[V]):
         self.start_offset = self.synced_end_offset = start_offset
         self._marks.clear()
         self._truncations += 1
-        self.damaged_from = None
+        self.damaged = []
 
     def written(self) -> tuple[int, int]:
         """Return the end offset and the number of truncations so far."""
@@ -176,11 +174,12 @@ class LogFile(Generic[V]):
 
     def damage(self, offset: int) -> None:
         """Corrupt the entry at `offset`, which must be in the log."""
-        self.damaged_from = offset if self.damaged_from is None else min(offset, self.damaged_from)
+        self.damaged = sorted({*self.damaged, offset})
 
-    def truncate_damaged(self) -> dict[str, Any] | None:
-        """Truncate the log at the first damaged entry, as recovery does. Return the loss, or None."""
-        from_offset, end_offset = self.damaged_from, self.end_offset
+    def truncate_damaged(self, first_checked: int = 0) -> dict[str, Any] | None:
+        """Truncate the log at the first damaged entry from that offset on, as recovery does. Return any loss."""
+        from_offset = next((offset for offset in self.damaged if offset >= first_checked), None)
+        end_offset = self.end_offset
         if from_offset is None:
             return None
         wiped = {"wiped": True} if from_offset < self.synced_end_offset else {}
@@ -225,6 +224,11 @@ class Cell(Generic[V]):
         self.value = value
         self._version += 1
 
+    def store(self, value: V) -> None:
+        """Replace the content durably, for a writer that does nothing else until its fsync has ended."""
+        self.write(value)
+        self.synced(self.written())
+
     def written(self) -> tuple[int, V]:
         return self._version, self.value
 
@@ -256,7 +260,6 @@ class Disk:
     fsync_latency_us: the minimum time of an fsync. With `jitter`, a random time of up to the same length is added.
     slowdown_us: extra time for every fsync.
     failure: FULL or BROKEN while all writes fail, otherwise None.
-    failed_directories: index of a failed log directory -> whether its files still have to be wiped.
     on_failure: called with the name of the file when a write fails.
     """
 
@@ -267,7 +270,6 @@ class Disk:
         "_stalls",
         "_stream",
         "dirty_expire_us",
-        "failed_directories",
         "failure",
         "files",
         "fsync_latency_us",
@@ -296,7 +298,6 @@ class Disk:
         #: How many fsyncs were asked for.
         self.fsyncs = 0
         self.failure: str | None = None
-        self.failed_directories: dict[int, bool] = {}
         self.on_failure: Callable[[str], None] | None = None
         self.files: dict[str, DurableFile] = {}
         self._stalls = 0
@@ -327,7 +328,7 @@ class Disk:
         self,
         file: DurableFile,
         schedule: Callable[..., Timer],
-        callback: Callable[..., None],
+        callback: Callable[..., None] | None = None,
         *args: Any,
         stream: Stream | None = None,
     ) -> None:
@@ -351,20 +352,14 @@ class Disk:
         else:
             schedule(latency_us, self._finish_fsync, file, file.written(), callback, args)
 
-    def sync_now(self, file: DurableFile) -> None:
-        """Make the current content of `file` durable, for an fsync whose time is not modelled."""
-        self._synced(file, file.written())
-
     def _finish_fsync(
-        self, file: DurableFile, token: Any, callback: Callable[..., None], args: tuple[Any, ...]
+        self, file: DurableFile, token: Any, callback: Callable[..., None] | None, args: tuple[Any, ...]
     ) -> None:
-        self._synced(file, token)
-        callback(*args)
-
-    def _synced(self, file: DurableFile, token: Any) -> None:
         file.synced(token)
         if self._scheduler.probes is not None:
             self._scheduler.probes.fsync(file.CONTENT, self.node_id, True)
+        if callback is not None:
+            callback(*args)
 
     # --- faults -------------------------------------------------------------------------------------------------------
 
@@ -420,12 +415,15 @@ class Disk:
                 losses.append((name, lost))
         return losses
 
-    def recover(self) -> list[tuple[str, dict[str, Any]]]:
-        """Truncate every log at its first damaged entry. Return (file name, loss) pairs, sorted by name."""
+    def recover(self, first_checked: Mapping[str, int]) -> list[tuple[str, dict[str, Any]]]:
+        """Truncate every log at its first damaged entry. Return (file name, loss) pairs, sorted by name.
+
+        first_checked: the logs that are not checked whole, each with the offset at which its check begins.
+        """
         losses = []
         for name in sorted(self.files):
             file = self.files[name]
-            lost = file.truncate_damaged() if isinstance(file, LogFile) else None
+            lost = file.truncate_damaged(first_checked.get(name, 0)) if isinstance(file, LogFile) else None
             if lost is not None:
                 losses.append((name, lost))
         return losses

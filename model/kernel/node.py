@@ -17,14 +17,15 @@ supervisor would restart it, and it would fail again.
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
-from fencepost.model.kernel.disk import BROKEN, Disk
+from fencepost.model.kernel.disk import BROKEN, Disk, LogFile
 from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.process import Process
+from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.scheduler import CALLBACK, UnreadMessage
 from fencepost.model.kernel.simulation import Simulation
 
@@ -173,7 +174,21 @@ class Node(Process):
         self.observe("node-stopped", value={"how": how})
         self.network.node_stopped(self, closes_sockets=how != "power-loss")
         self.disk.drop_stalled_fsyncs()
-        self._observe_lost(self.disk.recover())
+        self.recover_logs()
+
+    def recover_logs(self) -> None:
+        """Truncate the logs at the corrupt entries that a starting process finds."""
+        if any(isinstance(file, LogFile) and file.damaged for file in self.disk.files.values()):
+            self._observe_lost(self.disk.recover(self.first_checked_offsets()))
+
+    def first_checked_offsets(self) -> Mapping[str, int]:
+        """Return the logs that a starting process does not check whole, and where it begins with each."""
+        return {}
+
+    @property
+    def log_jitter(self) -> Stream:
+        """The jitter of the fsyncs in a broker's log directories. The quorum's fsyncs do not depend on their number."""
+        return self.simulation.streams(f"log directories {self.node_id}")
 
     def _on_disk_failure(self, file: str) -> None:
         if not self._disk_has_failed:

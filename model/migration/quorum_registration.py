@@ -82,7 +82,6 @@ class QuorumRegistration:
         """Do nothing: roles arrive in control requests."""
 
     def on_shut_down(self) -> None:
-        self._lifecycle.write_clean_shutdown()
         self._on_ended()
 
     def on_registration_timeout(self) -> None:

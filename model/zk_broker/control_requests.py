@@ -279,7 +279,7 @@ class ControlRequests(Component):
 
     def _take_role(self, state: control.PartitionState) -> str | None:
         manager = self._replica_manager
-        if manager.directories.is_offline(f"{state.topic}-{state.partition}/{state.topic_id}"):
+        if manager.logs.is_offline(f"{state.topic}-{state.partition}/{state.topic_id}"):
             return errors.KAFKA_STORAGE_ERROR
         logged = manager.logged_topic_id(state.topic, state.partition)
         if logged is not None and logged != state.topic_id:
@@ -368,7 +368,7 @@ class ControlRequests(Component):
     def _stop(self, state: control.StopReplicaState) -> str | None:
         manager = self._replica_manager
         partition = manager.partitions.get(f"{state.topic}-{state.partition}")
-        if any(log.startswith(f"{state.topic}-{state.partition}/") for log in manager.directories.offline_logs()):
+        if any(log.startswith(f"{state.topic}-{state.partition}/") for log in manager.logs.offline_logs()):
             return errors.KAFKA_STORAGE_ERROR
         if partition is None:
             topic_id = manager.logged_topic_id(state.topic, state.partition)

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.lifecycle import PENDING_CONTROLLED_SHUTDOWN, RUNNING, SHUTTING_DOWN, STARTING
+from fencepost.model.broker.storage.log_directory import wait_for_disk
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.zk_controller import ControlledShutdownRequest, ControlledShutdownResponse
@@ -109,11 +110,11 @@ class ZkBrokerLifecycle:
             self._node.schedule(self._config.controlled_shutdown_retry_backoff_us, self._ask)
 
     def end(self) -> None:
-        """Close the session and exit. Idempotent."""
+        """Close the session, sync the logs and exit. Idempotent."""
         if self.state != SHUTTING_DOWN:
             self._enter(SHUTTING_DOWN)
             self._client.close()
-            self._node.schedule(EXIT_DELAY_US, self._node.shut_down)
+            wait_for_disk(self._node, self._node.schedule, EXIT_DELAY_US, self._node.shut_down)
 
     def _enter(self, state: str) -> None:
         self.state = state

@@ -92,6 +92,7 @@ class ZkBrokerServer(KafkaApis):
         self._admin_channel = NoRetryChannel(node, config, cache, "forwarding")
 
     def start(self) -> None:
+        self.replica_manager.logs.load()
         self.lifecycle.start()
 
     def on_log_directory_failure(self) -> None:

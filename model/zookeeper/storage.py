@@ -224,9 +224,9 @@ class Storage:
         )
 
     def save_at_election(self, tree: DataTree) -> None:
-        """Write a snapshot of the whole log, committed or not. Its time is not modelled, and it purges nothing."""
+        """Write a snapshot of the whole log, committed or not. The leader does not wait, and purges nothing."""
         self._snapshot.write(replace(tree.snapshot(), zxid=self.last_zxid))
-        self._node.disk.sync_now(self._snapshot)
+        self._node.disk.fsync(self._snapshot, self._node.schedule)
 
     def _saved(self, snapshot: Snapshot, former_zxid: int) -> None:
         self._saving = False

@@ -218,11 +218,11 @@ class Cluster(Protocol):
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
         """Return why losing that log (None: the whole disk) could lose committed data, or None if it could not."""
 
-    def corrupt_record(self, node_id: int, log: str, number: int) -> None:
-        """Flip a bit in one record of the log. The random `number` selects the record."""
+    def corrupt_record(self, node_id: int, log: str, number: int, is_anywhere: bool) -> None:
+        """Flip a bit in the record that the random `number` selects. Unless `is_anywhere`, recovery checks that one."""
 
-    def repair_last_copies(self, node_id: int) -> None:
-        """Repair the corrupted records whose truncation would now lose committed data."""
+    def undo_lasting_damage(self, node_id: int) -> None:
+        """Undo the corruption that recovery would skip, or whose truncation would now lose committed data."""
 
     def wipe_disk(self, node_id: int) -> None:
         """Cut the host's power, and replace its disk with an empty one."""

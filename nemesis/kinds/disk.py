@@ -170,7 +170,8 @@ class TornTail(StopKind):
 @kind
 class CorruptedRecord(DiskKind):
     """Flips a bit in one record of `file`, or of a random log. Fetching it fails the checksum. At the end the process
-    restarts, and recovery truncates the log there.
+    is killed and restarts. Its recovery truncates the log there, unless a partition's segment is below the recovery
+    point. A generated fault avoids such segments, except with `--faults beyond`.
 
     Stands for: bit rot, or a faulty cable or memory; an operator then restarts the process.
     """
@@ -196,13 +197,13 @@ class CorruptedRecord(DiskKind):
             injection.skip(danger)
             return
         injection.record([node], log=log)
-        cluster.corrupt_record(node, log, injection.rng.below(1 << 30))
+        cluster.corrupt_record(node, log, injection.rng.below(1 << 30), injection.fault.may_destroy_data)
 
     def undo(self, injection: Injection) -> None:
-        """Restart the process. First repair records that are the last copy, unless the fault may destroy them."""
+        """Restart the process. First undo the damage that Kafka cannot repair, unless the fault may destroy data."""
+        if not injection.fault.may_destroy_data:
+            injection.cluster.undo_lasting_damage(injection.target)
         if injection.cluster.is_running(injection.target):
-            if not injection.fault.may_destroy_data:
-                injection.cluster.repair_last_copies(injection.target)
             injection.cluster.kill(injection.target)
             injection.cluster.start_node(injection.target)
 

@@ -11,6 +11,7 @@ from fencepost import run, spec_from_data
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.suite.registry import CHECKERS
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 
 FOLDER = Path(__file__).with_name("false_alarms")
 SPECS = sorted(FOLDER.glob("*.json*"))
@@ -28,6 +29,14 @@ def test_a_former_false_alarm_is_valid(path):
     assert result.verdict == "valid", [violation.message for one in result.results for violation in one.violations]
 
 
+@pytest.fixture
+def recorded_timing(monkeypatch):
+    """These runs need a disk that syncs a new epoch at once, and a rolled segment only after the power loss."""
+    monkeypatch.setattr(ReplicaLog, "flush", lambda log: None)
+    monkeypatch.setattr(ReplicaLog, "_block", lambda *_: None)
+
+
+@pytest.mark.usefixtures("recorded_timing")
 def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
     result = result_of(FOLDER / "commit-marker-lost-after-compaction.json.gz")
     events = [
@@ -41,6 +50,7 @@ def test_a_lost_marker_excuses_no_earlier_commit_that_compaction_has_left():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("recorded_timing")
 def test_a_lost_plain_commit_covers_no_earlier_one_that_the_coordinator_still_has():
     result = result_of(FOLDER / "plain-commit-lost-after-compaction.json.gz")
     events = [

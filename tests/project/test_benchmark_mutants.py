@@ -124,8 +124,8 @@ def test_outcomes_are_kept_apart() -> None:
             "complete_waiting",
             "self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]",
         ]: Outcome.SURVIVED,
-        drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
-        drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED,
+        drops["append_as_leader", "self._flush_if_due(batch.base_offset)"]: Outcome.UNCHANGED,
+        drops["_flush_if_due", "self.log.flush_blocking(from_offset)"]: Outcome.UNREACHED,
     }
     mutants = list(expected)
     recorded = baselines(code, mutants, [RunSpec(1, duration_us=1_000_000, faults=[])], 1, print)

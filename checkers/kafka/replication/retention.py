@@ -15,6 +15,9 @@ DeleteRecords explains a deletion only while one of its attempts is open. A real
 involved. The history has neither for a real client's batch. Its deletion is a violation if the broker's own figures
 forbid it, and otherwise counts as not checked.
 
+*DeletedRecordsStayDeleted.* Example: a client deletes the first 60 records, the broker restarts, and consumers read
+them again. After a crash that is no violation, because Kafka checkpoints the log start offset only periodically.
+
 *NoOffsetReused.* Example: retention empties a log that ends at offset 40, and the next record gets offset 0.
 
 *FollowerBehindStartReturns.* Example: broker 3 comes back with a log that ends at 10, and its leader's starts at 25. It
@@ -58,6 +61,13 @@ DELETED = Rule(
     "KIP-107",
     layer=Layer.REPLICATION,
 )
+STAY_DELETED = Rule(
+    "DeletedRecordsStayDeleted",
+    "A replica keeps its log start offset over a clean shutdown.",
+    "LogManager",
+    assumes=(),
+    layer=Layer.REPLICATION,
+)
 NO_REUSE = Rule(
     "NoOffsetReused",
     "A deletion does not move a log's end, and no later record gets an offset below the log's start.",
@@ -79,7 +89,7 @@ class Retention(BaseChecker):
 
     name = "retention"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (ONLY_EXPIRED, DELETED, NO_REUSE, RETURNS)
+    rules = (ONLY_EXPIRED, DELETED, STAY_DELETED, NO_REUSE, RETURNS)
     other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
     due = MappingProxyType({ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset})
     needs = frozenset({ev.LogStart.F, ev.LogReset.F})
@@ -254,13 +264,34 @@ class Retention(BaseChecker):
         if event.end_offset == 0 and self._log(event) in self._last and self._was_added_again(event):
             del self._last[self._log(event)]
         self._check_offset(event, event.end_offset, f"opened a log that ends at {event.end_offset}")
-        if event.log_start_offset > (start := self._log(event).start):
+        if event.log_start_offset > (start := self._log(event).former_start):
             self.report(
                 ONLY_EXPIRED,
                 f"At {seconds(event.time_us)} replica {event.node} of {event.key} opened a log that starts at "
                 f"{event.log_start_offset}, but it had deleted only the records below offset {start}",
                 event,
             )
+        if start:
+            self._check_kept_start(event, start)
+
+    def _check_kept_start(self, event: ev.LogOpened, former_start: int) -> None:
+        timeline = self.state.timeline
+        last = timeline.last(event.index, ev.LogOpened, ev.ReplicaStopped, node=event.node, key=event.key)
+        stop = timeline.following(last, ev.NodeStopped) if isinstance(last, ev.LogOpened) else None
+        if stop is None or stop.how != "shutdown":
+            return
+        losses = timeline.later(stop.index, ev.DiskLost, node=event.node)
+        if not any(loss.wiped and not loss.damaged for loss in losses):
+            self.compared(STAY_DELETED)
+            if event.log_start_offset < former_start:
+                self.report(
+                    STAY_DELETED,
+                    f"At {seconds(event.time_us)} replica {event.node} of {event.key} opened a log that starts at "
+                    f"{event.log_start_offset}, but it had deleted the records below offset {former_start} before its "
+                    f"clean shutdown at {seconds(stop.time_us)}",
+                    event,
+                    against=stop,
+                )
 
     def _was_added_again(self, event: ev.LogOpened) -> bool:
         """Whether a reassignment has added this replica since the broker last opened its log.

@@ -102,4 +102,7 @@ class CatastrophicFaults(BaseChecker):
                     f"not checked {when} ({fault}), because {consequence}: {rules}",
                 )
             )
+        for log, (start, fault) in catastrophes.unreadable_logs.items():
+            words = f"not checked from {seconds(start.time_us)} on ({fault}), because a corrupt batch stays in {log}"
+            self.notes.append(Note.of(NoteKind.BEYOND_PROMISES, log, f"{words}: the recovery that rests on that log"))
         return super().finish()

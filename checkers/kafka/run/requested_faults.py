@@ -25,12 +25,14 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, OperatorRequests, answer_words
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.fault_traits import UNTIL_HEALED_US, Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import rounded_duration, seconds
 
 #: Such a fault does nothing unless it lasts for some time.
@@ -177,6 +179,7 @@ class RequestedFaults(BaseChecker):
             if index in injected and index not in self._skipped:
                 self.claims[ClaimId(ClaimKind.FAULT, str(index))].confirm()
         self._report_skipped(injected)
+        self._report_lasting_damage()
         for kind in self.header.named_faults:
             self._settle_kind(kind)
         self.notes += self._not_reached.values()
@@ -207,6 +210,24 @@ class RequestedFaults(BaseChecker):
         self.notes.append(gap.message)
         for index in self._skipped:
             self.claims[ClaimId(ClaimKind.FAULT, str(index))].leave_open(gap)
+
+    def _report_lasting_damage(self) -> None:
+        """Leave a written fault's claim open if a replica still has its corrupt batch. Maybe nobody has read that."""
+        timeline = self.state.timeline
+        for fault in self._faults:
+            if fault.fault not in self._requested or fault.beyond or fault.log is None:
+                continue
+            opened = timeline.last(NOW, ev.LogOpened, node=fault.nodes[0], key=key_of(fault.log))
+            if opened is None or opened.corrupt_offset is None:
+                continue
+            log = self.state.ledger.of(opened).replica(opened.node)
+            if log.hosted and log.start <= opened.corrupt_offset < log.end:
+                message = (
+                    f"broker {opened.node} still has a corrupt batch at offset {opened.corrupt_offset} of "
+                    f"{opened.key}, because Kafka's recovery skips that segment; reads fail there while it leads"
+                )
+                self.claims[ClaimId(ClaimKind.FAULT, str(fault.fault))].leave_open(Gap(GapKind.NOT_CHECKED, message))
+                self.notes.append(message)
 
     def _settle_kind(self, kind: str) -> None:
         claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))

@@ -190,8 +190,8 @@ class RemoteSegments(BaseChecker):
         partition, log = self._replica(event)
         if partition.copies:
             self.compared(START_SURVIVES)
-            if event.log_start_offset < log.start:
-                what = f"opened a log that starts at {event.log_start_offset}, but it had started at {log.start}"
+            if event.log_start_offset < log.former_start:
+                what = f"opened a log that starts at {event.log_start_offset}, but it had started at {log.former_start}"
                 deletion = self.state.timeline.last(event.index, ev.LogStart, node=event.node, key=event.key)
                 self._report(START_SURVIVES, event, what, deletion)
 

@@ -401,5 +401,5 @@ class RealCluster:
         raise AssertionError("`cannot` refuses this fault")
 
     power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
-    logs_on = corrupt_record = repair_last_copies = _refused
+    logs_on = corrupt_record = undo_lasting_damage = _refused
     log_directories = fail_log_directory = repair_log_directory = _refused

@@ -1,23 +1,29 @@
 """One replica's log, and what is derived from it: the leader epoch cache, the producers and the transactions.
 
-Appends go to the page cache, and are synced only if flush.messages or flush.ms require it; durability comes from
-replication. So a power loss drops the unsynced tail, and a process crash drops nothing. The epoch cache is
-checkpointed, and is truncated to the log end when the log is opened.
+Appends go to the page cache, and are synced only if flush.messages or flush.ms require it, or when their segment is
+rolled; durability comes from replication. So a power loss drops the unsynced tail, and a process crash drops nothing.
+The epoch cache is checkpointed, and is truncated to the log end when the log is opened.
+
+In Kafka, the sync for flush.messages and that of a new epoch block their thread, which holds the log's lock. Here the
+log is `blocked` for that time: it still takes batches, but none of them is acknowledged or committed, and a follower
+does not fetch. A truncation and its checkpoints are durable at once; Kafka writes that of the epochs in the background.
 
 The cache keeps the epochs below the log start, which Kafka's does not. So a follower that has diverged there is found
-out; in Kafka it keeps those records, below its own start (EPOCHS-BELOW-START). A new start offset is durable at once,
-and the batches below it no longer count for the size of their segment.
+out; in Kafka it keeps those records, below its own start (EPOCHS-BELOW-START). The batches below the start no longer
+count for the size of their segment.
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
 from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.broker.storage.log_directory import EPOCH_CHECKPOINT, LogDirectory
 from fencepost.model.broker.storage.producer_state import ProducerState
 from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.broker.storage.transaction_index import TransactionIndex
+from fencepost.model.kernel.disk import DurableFile
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.data import FetchRequest
 from fencepost.model.protocol.records import RecordBatch
@@ -33,6 +39,13 @@ class RemotePart(NamedTuple):
     batches: Sequence[RecordBatch]
 
 
+class BlockingSync(NamedTuple):
+    """An fsync that blocks the log. The records from `from_offset` on wait for it, and so do some callbacks."""
+
+    from_offset: int
+    waiting: list[tuple[Callable[..., None], tuple[Any, ...]]]
+
+
 class ReplicaLog:
     """A log and its epoch cache [(epoch, start offset)], ascending in both.
 
@@ -42,6 +55,7 @@ class ReplicaLog:
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
     compacted_end: the end of the last compaction since the log was opened, truncated or reset.
     fetch_request: a follower's request for what follows this log. Every change of the log drops it.
+    blocked: the fsyncs that block it, oldest first.
     witness: the `ReplicaWitness` of the partition that has opened it.
     """
 
@@ -49,10 +63,12 @@ class ReplicaLog:
         "_active_bytes",
         "_active_since_us",
         "_checkpoint",
-        "_checkpoint_name",
         "_file",
+        "_flushed_end",
         "_node",
+        "blocked",
         "compacted_end",
+        "directory",
         "end_offset",
         "epochs",
         "fetch_request",
@@ -68,8 +84,10 @@ class ReplicaLog:
     )
     end_offset: int
 
-    def __init__(self, node: Node, name: str) -> None:
+    def __init__(self, node: Node, name: str, directory: LogDirectory) -> None:
         self._node = node
+        self.directory = directory
+        self.blocked: list[BlockingSync] = []
         self.name = name
         self.witness: Any = None
         file = node.disk.log(name, BatchFile)
@@ -79,8 +97,9 @@ class ReplicaLog:
         #: The size of the active segment, and the timestamp of its first batch.
         self._active_bytes = self._active_since_us = 0
         self._replay()
-        self._checkpoint_name = f"leader-epoch-checkpoint/{name}"
-        self._checkpoint = node.disk.cell(self._checkpoint_name, ())
+        #: The end offset at the last flush that has begun.
+        self._flushed_end = 0
+        self._checkpoint = node.disk.cell(EPOCH_CHECKPOINT + name, ())
         self.epochs: list[tuple[int, int]] = []
         #: The wall clock time of the last sync, or of opening the log.
         self.flushed_us = node.wall_us
@@ -105,6 +124,14 @@ class ReplicaLog:
         return next((epoch for epoch, start in reversed(self.epochs) if start <= offset), -1)
 
     @property
+    def checkpointed_high_watermark(self) -> int:
+        """The high watermark in the checkpoint, which may be stale, within the log's offsets."""
+        return max(
+            self.local_start_offset,
+            min(self.directory.high_watermarks.durable_value.get(self.name, 0), self.end_offset),
+        )
+
+    @property
     def durable_epochs(self) -> tuple[tuple[int, int], ...]:
         """The epochs in the synced checkpoint."""
         epochs: tuple[tuple[int, int], ...] = self._checkpoint.durable_value
@@ -122,13 +149,13 @@ class ReplicaLog:
             self._active_bytes + batch.size_bytes > segment_bytes
             or batch.max_timestamp_us - self._active_since_us > segment_us
         ):
-            self._file.segment_starts.append(batch.base_offset)
-            self._active_bytes = 0
+            self.roll(batch.base_offset)
 
-    def roll(self) -> None:
-        """Close the active segment, which must have a batch."""
-        self._file.segment_starts.append(self.end_offset)
+    def roll(self, next_offset: int) -> None:
+        """Close the active segment, which must have a batch, and sync it in the background (UnifiedLog.roll)."""
+        self._file.segment_starts.append(next_offset)
         self._active_bytes = 0
+        self.flush()
 
     def append(self, batch: RecordBatch) -> None:
         """Append one batch, and add its epoch to the cache if the epoch has changed."""
@@ -170,13 +197,40 @@ class ReplicaLog:
 
     @property
     def unflushed(self) -> int:
-        """The number of records that a power loss could drop."""
-        return self.end_offset - self._file.synced_end_offset
+        """The number of records above the recovery point, without those whose flush has begun."""
+        return self.end_offset - max(self._flushed_end, self._file.recovery_point)
 
     def flush(self) -> None:
-        """Sync the log at once; Kafka sends no response during a flush. The time that it takes is not modelled."""
-        self._node.disk.sync_now(self._file)
+        """Sync the log in the background."""
         self.flushed_us = self._node.wall_us
+        self._node.disk.fsync(self._file, self._node.schedule, stream=self._node.log_jitter)
+
+    def flush_blocking(self, from_offset: int) -> None:
+        """Sync the log as the last step of the append that began at `from_offset`."""
+        self._flushed_end, self.flushed_us = self.end_offset, self._node.wall_us
+        self._block(self._file, from_offset)
+
+    def _block(self, file: DurableFile, from_offset: int) -> None:
+        sync = BlockingSync(from_offset, [])
+        self.blocked.append(sync)
+        self._node.disk.fsync(file, self._node.schedule, self._on_synced, sync, stream=self._node.log_jitter)
+
+    def _on_synced(self, sync: BlockingSync) -> None:
+        """End a block. If an older one lasts, what waits for this one waits for that."""
+        position = next(position for position, other in enumerate(self.blocked) if other is sync)
+        del self.blocked[position]
+        if position:
+            self.blocked[position - 1].waiting.extend(sync.waiting)
+        else:
+            for callback, arguments in sync.waiting:
+                callback(*arguments)
+
+    def after_syncs(self, callback: Callable[..., None], *arguments: Any) -> None:
+        """Call back when the fsyncs that block the log now have ended; at once if there are none."""
+        if self.blocked:
+            self.blocked[-1].waiting.append((callback, arguments))
+        else:
+            callback(*arguments)
 
     def assign_epoch(self, epoch: int, start_offset: int) -> None:
         """Record that `epoch` starts at `start_offset`, even if it has no records (KAFKA-7415).
@@ -190,6 +244,7 @@ class ReplicaLog:
                 self.epochs.pop()
             self.epochs.append((epoch, start_offset))
             self._write_checkpoint()
+            self._block(self._checkpoint, start_offset)
 
     def truncate_to(self, end_offset: int) -> None:
         """Remove the batches that reach beyond `end_offset`, and the epochs that start at the new end or later.
@@ -212,6 +267,7 @@ class ReplicaLog:
             file.append(self._node.now_us, RecordBatch(gap_end - 1, gap_end, epoch, (), 1, is_thinned=True))
         if end_offset < self.end_offset:
             self._replay()
+            self._note_shorter_log()
             if self.witness is not None:
                 self.witness.record_truncation(old_end_offset)
         else:
@@ -219,6 +275,18 @@ class ReplicaLog:
         while self.epochs and self.epochs[-1][1] >= self.end_offset:
             self.epochs.pop()
         self._write_checkpoint()
+
+    def _note_shorter_log(self) -> None:
+        """Write the directory's checkpoints, which may be beyond the new end (LogManager.truncateTo).
+
+        Kafka writes only the recovery points, even if the truncation has lowered the log start offset.
+        """
+        self._flushed_end = 0
+        disk, directory = self._node.disk, self.directory
+        directory.recovery_points.store(directory.current_recovery_points(disk))
+        partition, starts = self.name.partition("/")[0], directory.log_starts
+        if max(starts.value.get(partition, 0), starts.durable_value.get(partition, 0)) > self.local_start_offset:
+            starts.store(directory.current_log_starts(disk))
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
         """Replace the batches below `end_offset` with their compacted form. The producers stay as they are."""
@@ -232,10 +300,19 @@ class ReplicaLog:
     def delete_before(self, start_offset: int, why: str = "request") -> None:
         """Raise the log start offset. Producers and transactions outlive their records (KAFKA-7190).
 
-        why: as in the observation `log-start`. The checkers verify it.
+        why: as in the observation `log-start`. The checkers verify it. Retention removes the segments at once. After a
+        request they stay, and a crash before the next checkpoint brings their records back.
         """
         self.set_start(start_offset, why)
-        self.delete_local_before(start_offset)
+        self._raise_local_start(start_offset)
+        if why == "fault":
+            self._file.make_start_durable()
+        elif why in ("time", "size"):
+            self._file.remove_old_segments()
+
+    def remove_old_segments(self) -> None:
+        """Remove the segments below the log start offset from the disk."""
+        self._file.remove_old_segments()
 
     def set_start(self, start_offset: int, why: str = "request") -> None:
         """Store a log start offset, without deleting the local records below it."""
@@ -245,7 +322,11 @@ class ReplicaLog:
         self.fetch_request = None
 
     def delete_local_before(self, offset: int) -> None:
-        """Raise the start of the local log."""
+        """Raise the start of a tiered log's local part. Its starts are durable at once, unlike in Kafka."""
+        self._raise_local_start(offset)
+        self._file.make_start_durable()
+
+    def _raise_local_start(self, offset: int) -> None:
         if offset > self.local_start_offset:
             self._file.delete_before(offset)
             self.local_start_offset = offset
@@ -261,25 +342,20 @@ class ReplicaLog:
             self._file.deleted += remote.batches
             self._file.log_start_offset = remote.start_offset
         self._replay()
+        self._note_shorter_log()
         self.epochs = list(epochs)
         self._write_checkpoint()
         if self.witness is not None:
             self.witness.record_reset(old_end_offset, remote and remote.segment_id)
-
-    def delete(self) -> None:
-        """Remove the log from the disk."""
-        self._node.disk.delete(self.name)
-        self._node.disk.delete(self._checkpoint_name)
 
     def _note_latest_epoch(self) -> None:
         self.latest_epoch = self.epochs[-1][0] if self.epochs else -1
         self.fetch_request = None
 
     def _write_checkpoint(self) -> None:
-        """Write and sync the epoch checkpoint. Every change of the cache ends here."""
+        """Store the epoch checkpoint. Every change of the cache ends here."""
         self._note_latest_epoch()
-        self._checkpoint.write(tuple(self.epochs))
-        self._node.disk.sync_now(self._checkpoint)
+        self._checkpoint.store(tuple(self.epochs))
 
     # --- reading --------------------------------------------------------------------------------------------------
 
@@ -304,9 +380,10 @@ class ReplicaLog:
     def intact_end(self, from_offset: int, end_offset: int) -> int:
         """Return the start of the corrupt batch that a reader from `from_offset` reaches, or `end_offset` if none."""
         file = self._file
-        if file.damaged_from is None or file.index_of(from_offset) > file.index_of(file.damaged_from):
-            return end_offset
-        return min(end_offset, file.damaged_from)
+        for offset in file.damaged:
+            if file.index_of(from_offset) <= file.index_of(offset):
+                return min(end_offset, offset)
+        return end_offset
 
     def batches(self) -> list[RecordBatch]:
         """Everything in the log."""

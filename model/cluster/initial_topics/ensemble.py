@@ -27,7 +27,7 @@ def write_zookeeper_topics(cluster: ZkCluster, topics: tuple[InitialTopic, ...])
     for server in cluster.ensemble.values():
         write_to_disk(server.disk, snapshot)
     for broker_id, node in cluster.nodes.items():
-        write_logs(node.disk, broker_id, topics)
+        write_logs(node.disk, broker_id, topics, node.config.log_directories)
 
 
 @lru_cache(maxsize=1)

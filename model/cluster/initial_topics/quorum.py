@@ -23,7 +23,7 @@ def write_kraft_topics(cluster: KRaftCluster, topics: tuple[InitialTopic, ...]) 
     for node_id, node in cluster.nodes.items():
         write_snapshot(node.disk, snapshot)
         if node.is_broker:
-            write_logs(node.disk, node_id, topics)
+            write_logs(node.disk, node_id, topics, node.config.log_directories)
 
 
 def write_snapshot(disk: Disk, snapshot: Snapshot) -> None:

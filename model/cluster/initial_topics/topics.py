@@ -7,8 +7,8 @@ log holds the same single committed record, like an idle partition of a cluster 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from fencepost.model.broker.directories import CHECKPOINT
 from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.broker.storage.log_directory import EPOCH_CHECKPOINT, log_directories, place_log
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.metadata.placement import alternated_over_racks
@@ -60,9 +60,9 @@ def _replicas(index: int, broker_ids: tuple[int, ...], replication_factor: int) 
     return tuple(broker_ids[(leader + offset) % brokers] for offset in (0, *others))
 
 
-def write_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> None:
+def write_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...], directory_count: int) -> None:
     """Write the durable logs and checkpoints of the broker's replicas to its empty disk."""
-    high_watermarks = {}
+    directories = log_directories(disk, directory_count)
     for topic in topics:
         for index, replicas in enumerate(topic.replicas):
             if broker_id in replicas:
@@ -70,6 +70,8 @@ def write_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> 
                 log = disk.log(name, BatchFile)
                 log.append(0, _BATCH)
                 log.synced(log.written())
-                disk.cell(f"leader-epoch-checkpoint/{name}", ((LEADER_EPOCH, 0),))
-                high_watermarks[name] = log.end_offset
-    disk.cell(CHECKPOINT, high_watermarks)
+                disk.cell(EPOCH_CHECKPOINT + name, ((LEADER_EPOCH, 0),))
+                place_log(directories, name)
+    for directory in directories:
+        directory.checkpoint(disk)
+        directory.high_watermarks.store({name: log.end_offset for name, _, log in directory.files(disk)})

@@ -1,14 +1,13 @@
 """Mistakes in the simulated brokers whose damage looks like one that Kafka accepts. Without them, each run is valid."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pytest
+from orders_runs import Data, at, create, fault, orders_spec, writes
 
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.partition import Partition
@@ -17,32 +16,12 @@ from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.zk_broker.change_notifications import ChangeNotifications
 from fencepost.model.zk_broker.metadata_cache import MetadataCache
 
-Data = dict[str, Any]
 DAY_MS = "86400000"
 SHORT_RETENTION = {
     "log.retention.ms": "2000",
     "log.retention.check.interval.ms": "100",
     "log.initial.task.delay.ms": "10",
 }
-ORDERS = {"topic": "orders", "partition": 0}
-
-
-def at(time_ms: int, f: str, **fields: Any) -> Data:
-    return {"at": f"{time_ms}ms", "client": 0, "f": f, **fields}
-
-
-def create(time_ms: int = 500, topic: str = "orders", **configs: str) -> Data:
-    settings = {name.replace("_", "."): value for name, value in configs.items()}
-    layout = {"partitions": -1, "replication_factor": -1, "assignments": [[1, 2, 3]]}
-    return at(time_ms, "create-topic", key=topic, configs=settings, retry=True, **layout)
-
-
-def writes(time_ms: int = 1400, acks: int = -1, times: int = 10) -> Data:
-    return at(time_ms, "produce", **ORDERS, times=times, every="50ms", count=1, acks=acks, idempotent=False)
-
-
-def fault(kind: str, time_ms: int, node: int = 1, **fields: Any) -> Data:
-    return {"kind": kind, "at": f"{time_ms}ms", "duration": "2s", "target": f"node {node}", **fields}
 
 
 class Mistake(NamedTuple):
@@ -58,16 +37,7 @@ class Mistake(NamedTuple):
 
     @property
     def spec(self) -> RunSpec:
-        data = {
-            **dict.fromkeys(("about", "fix"), ""),
-            "mode": self.mode,
-            "duration": "6s",
-            "shape": {"brokers": 3, "clients": 1},
-            "faults": list(self.faults),
-            "workload": [*self.workload, writes(8000, times=1), at(8500, "final-read", **ORDERS)],
-        }
-        spec = reproduction_from_data(data, "KAFKA-1211", "the test").run
-        return replace(spec, bugs=(), properties={**spec.properties, **(self.properties or {})})
+        return orders_spec(self.workload, self.faults, self.properties, self.mode)
 
 
 def do_nothing(*_: object) -> None:

@@ -7,6 +7,7 @@ from kernel_nodes import two_nodes
 from live_cluster import MS, SECOND, LiveCluster
 from record_batches import batch
 
+from fencepost.model.broker.storage.log_directory import LogDirectory
 from fencepost.model.broker.storage.replica_log import UNDEFINED, ReplicaLog
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
@@ -251,7 +252,7 @@ def test_a_fetch_that_diverges_says_where_and_counts_only_with_the_bug() -> None
 
 
 def log_of(*epochs: int) -> ReplicaLog:
-    log = ReplicaLog(two_nodes()[2], "orders-0/id")
+    log = ReplicaLog(two_nodes()[2], "orders-0/id", LogDirectory())
     for offset, epoch in enumerate(epochs):
         log.append(batch(offset, f"r{offset}", leader_epoch=epoch))
     return log
@@ -289,14 +290,14 @@ def test_a_log_that_goes_back_to_older_epochs_keeps_its_cache_ascending() -> Non
 
 def test_an_epoch_that_was_truncated_on_opening_does_not_come_back() -> None:
     node = two_nodes()[2]
-    log = ReplicaLog(node, "orders-0/id")
+    log = ReplicaLog(node, "orders-0/id", LogDirectory())
     log.append(batch(0, "r0", leader_epoch=1))
     log.assign_epoch(4, 1)
-    opened = ReplicaLog(node, "orders-0/id")
+    opened = ReplicaLog(node, "orders-0/id", LogDirectory())
     assert opened.epochs == [(1, 0)]
     opened.append(batch(1, "r1", leader_epoch=1))
     opened.append(batch(2, "r2", leader_epoch=1))
-    assert ReplicaLog(node, "orders-0/id").epochs == [(1, 0)]
+    assert ReplicaLog(node, "orders-0/id", LogDirectory()).epochs == [(1, 0)]
 
 
 @pytest.mark.parametrize(("lag_ms", "in_sync"), [("500", 2), ("3000", 3)])

@@ -144,7 +144,7 @@ def test_a_corrupted_record_is_found_and_fetched_again(live: LiveCluster) -> Non
     inject(live, {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)})
     (fault,) = [event for event in live.recorder.events if event.type == "fault"]
     assert fault.value["log"].startswith("orders-0/")
-    assert live.cluster.node(leader).disk.log(fault.value["log"]).damaged_from is not None
+    assert live.cluster.node(leader).disk.log(fault.value["log"]).damaged
     assert not live.events("disk-lost")
     live.run(5 * SECOND)
     (loss,) = [event for event in live.events("disk-lost") if event.key == fault.value["log"]]
@@ -161,7 +161,7 @@ def test_a_corrupted_record_is_repaired_if_it_has_become_the_last_copy(live: Liv
     live.run(2 * SECOND)
     (fault,) = [event for event in live.recorder.events if event.type == "fault"]
     assert not [event for event in live.events("disk-lost") if event.key == fault.value["log"]]
-    assert live.cluster.node(leader).disk.log(fault.value["log"]).damaged_from is None
+    assert not live.cluster.node(leader).disk.log(fault.value["log"]).damaged
 
 
 def test_a_wiped_disk_is_empty_and_filled_again(live: LiveCluster) -> None:

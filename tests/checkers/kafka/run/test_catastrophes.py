@@ -185,6 +185,7 @@ REPORTED = {
     "ReplayEqualsMemory",
     "NoRecordAfterRevocation",
     "TxnStateMatchesLog",
+    "DeletedRecordsStayDeleted",
     "NoLostWrite",
     "NoDuplicateWrite",
     "NoReorderedWrite",

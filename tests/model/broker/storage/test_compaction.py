@@ -4,6 +4,7 @@ from kernel_nodes import two_nodes
 from record_batches import batch, marker, transactional
 
 from fencepost.model.broker.storage.compaction import Compaction
+from fencepost.model.broker.storage.log_directory import LogDirectory
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.protocol.records import RecordBatch
 
@@ -11,7 +12,7 @@ RETENTION_US = 100
 
 
 def log_of(*batches: RecordBatch) -> ReplicaLog:
-    log = ReplicaLog(two_nodes()[2], "orders-0/id")
+    log = ReplicaLog(two_nodes()[2], "orders-0/id", LogDirectory())
     for each in batches:
         log.append(each)
     return log

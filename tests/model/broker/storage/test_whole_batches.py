@@ -7,6 +7,7 @@ from kernel_nodes import two_nodes
 from record_batches import batch, marker, transactional
 
 from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.broker.storage.log_directory import LogDirectory
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.kernel.randomness import Stream
@@ -29,7 +30,7 @@ TRANSACTIONS = (
 
 
 def log_of(*batches: RecordBatch) -> ReplicaLog:
-    log = ReplicaLog(two_nodes()[2], "orders-0/id")
+    log = ReplicaLog(two_nodes()[2], "orders-0/id", LogDirectory())
     for each in batches:
         log.append(each)
     return log
@@ -108,11 +109,11 @@ def test_the_aborted_transactions_of_a_range(from_offset: int, end_offset: int, 
 
 def test_a_transaction_whose_marker_is_truncated_is_open_again_also_after_a_restart() -> None:
     node = two_nodes()[2]
-    log = ReplicaLog(node, "orders-0/id")
+    log = ReplicaLog(node, "orders-0/id", LogDirectory())
     for each in TRANSACTIONS:
         log.append(each)
     log.truncate_to(5)
-    for one in (log, ReplicaLog(node, "orders-0/id")):
+    for one in (log, ReplicaLog(node, "orders-0/id", LogDirectory())):
         assert (one.transactions.open, one.transactions.aborted) == ({1: 0}, [])
         assert sorted(one.producers.entries) == [1, 2]
 

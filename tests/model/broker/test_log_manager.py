@@ -2,8 +2,9 @@
 
 from kernel_nodes import two_nodes
 
-from fencepost.model.broker.directories import LogDirectory
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 
 
@@ -17,14 +18,14 @@ def node_with_logs(*names: str) -> Node:
 
 
 def test_the_logs_on_the_disk_are_found_and_nothing_else() -> None:
-    directory = LogDirectory(node_with_logs("orders-1/b", "orders-0/a", "orders-10/a"))
+    directory = LogManager(node_with_logs("orders-1/b", "orders-0/a", "orders-10/a"), KafkaConfig())
     assert directory.names() == ["orders-0/a", "orders-1/b", "orders-10/a"]
     assert directory.topic_id("orders-1") == "b"
     assert directory.topic_id("orders-2") is None
 
 
 def test_of_two_logs_of_one_name_the_first_id_counts_until_it_is_deleted() -> None:
-    directory = LogDirectory(node_with_logs("orders-0/b", "orders-0/a"))
+    directory = LogManager(node_with_logs("orders-0/b", "orders-0/a"), KafkaConfig())
     assert directory.topic_id("orders-0") == "a"
     directory.delete("orders-0/a")
     assert directory.topic_id("orders-0") == "b"
@@ -35,10 +36,10 @@ def test_of_two_logs_of_one_name_the_first_id_counts_until_it_is_deleted() -> No
 
 def test_a_log_that_is_opened_later_is_known_and_on_the_disk() -> None:
     node = node_with_logs()
-    directory = LogDirectory(node)
+    directory = LogManager(node, KafkaConfig())
     assert directory.names() == []
     assert directory.open("orders-0", "a").name == "orders-0/a"
     assert directory.topic_id("orders-0") == "a"
-    assert LogDirectory(node).names() == ["orders-0/a"]
+    assert LogManager(node, KafkaConfig()).names() == ["orders-0/a"]
     directory.delete("orders-0/a")
-    assert LogDirectory(node).names() == []
+    assert LogManager(node, KafkaConfig()).names() == []
