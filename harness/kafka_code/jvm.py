@@ -8,7 +8,6 @@ import shutil
 import subprocess
 import tempfile
 import threading
-from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -24,6 +23,7 @@ from fencepost.histories.errors import InputError, PluginError
 ANSWER_TIMEOUT_S = 60
 #: The JVM's own warnings must not get among the answers.
 _OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
+_decode = json.JSONDecoder().decode
 _IN_MEMORY = "/dev/shm"
 #: Ends a JVM and removes its folder. While the JVM is dying, it can still create a file.
 _WATCHDOG = 'read _; kill -9 "$1"; rm -rf "$2" || { sleep 1; rm -rf "$2"; }'
@@ -60,6 +60,14 @@ def _temporary_folder() -> str:
     """Create a folder for Kafka's files. Kafka syncs them, so it is in memory unless TMPDIR is set."""
     is_in_memory = "TMPDIR" not in os.environ and os.access(_IN_MEMORY, os.W_OK)
     return tempfile.mkdtemp(prefix="fencepost-jvm-", dir=_IN_MEMORY if is_in_memory else None)
+
+
+def _written(pipe: int, unsent: bytes) -> bytes:
+    """Write as much as a writable pipe takes at once, and return the rest."""
+    try:
+        return unsent[os.write(pipe, unsent[: select.PIPE_BUF]) :]
+    except BrokenPipeError:  # the end of the JVM's output follows
+        return b""
 
 
 class Jvm:
@@ -140,7 +148,7 @@ class Jvm:
         if not self.is_usable:
             raise BridgeError("the JVM with Kafka's code has ended, or belongs to another process")
         try:
-            answer: dict[str, Any] = json.loads(self._exchange(f"{request}\n".encode()))
+            answer: dict[str, Any] = _decode(self._exchange(f"{request}\n".encode()).decode())
         except BaseException as error:
             self.close()  # a late answer would be taken for that of the next question
             if isinstance(error, ValueError):
@@ -159,6 +167,7 @@ class Jvm:
         assert self.process.stdout is not None
         to_jvm, from_jvm, answer = self.process.stdin.fileno(), self.process.stdout.fileno(), b""
         timeout_s = ANSWER_TIMEOUT_S if self._debug_port is None else None
+        unsent = _written(to_jvm, unsent)  # The JVM has read the last question, so this does not block.
         while not answer.endswith(b"\n"):
             readable, writable, _ = select.select([from_jvm], [to_jvm] if unsent else [], [], timeout_s)
             if readable:
@@ -166,8 +175,7 @@ class Jvm:
                     raise BridgeError(f"the JVM with Kafka's code has ended: {self._last_words()}")
                 answer += part
             elif writable:
-                with suppress(BrokenPipeError):  # the end of its output follows
-                    unsent = unsent[os.write(to_jvm, unsent[: select.PIPE_BUF]) :]
+                unsent = _written(to_jvm, unsent)
             else:
                 raise BridgeError(f"the JVM with Kafka's code has not answered for {ANSWER_TIMEOUT_S} s")
         return answer
