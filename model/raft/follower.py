@@ -4,8 +4,8 @@ A replica has one fetch in flight at a time. The offset of a fetch acknowledges 
 its log before the next fetch. Observers (brokers) do not sync. A replica that has no leader, or cannot reach it,
 fetches from a random voter, as in Kafka 4.0 (KAFKA-17030).
 
-A failed fetch is retried after a backoff that doubles, up to half the maximum fetch wait. Kafka repeats a refused one at
-once. The difference only reduces the number of messages while there is no leader.
+A failed fetch is retried after a backoff that doubles, up to half the maximum fetch wait. Kafka repeats a refused one
+at once. The difference only reduces the number of messages while there is no leader.
 """
 
 from collections.abc import Callable

@@ -114,11 +114,10 @@ class KafkaReplica(Replica):
             if not self._has_failed:
                 getattr(self, f"_on_{name}")(*values)
         if "fault" in answer:
-            request, frames = self._wording.input_words(given), frames_in(answer)
-            thrown = JavaException(
-                node.now_us, self.node_id, request, answer["fault"], frames, "stopped", False, "node"
+            where = node.now_us, self.node_id, self._wording.input_words(given)
+            self._activity.note_exception(
+                JavaException(*where, answer["fault"], frames_in(answer), effect="stopped", is_new=False, role="node")
             )
-            self._activity.note_exception(thrown)
             self._fail(answer["fault"])
         elif self._must_observe_voters and not self._is_syncing:
             self._must_observe_voters = False

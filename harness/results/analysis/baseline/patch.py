@@ -34,7 +34,8 @@ class PatchTotals:
             self._first = {(group, rule): name for rule in rules} | self._first
         for exception in findings.exceptions:
             self._exceptions.setdefault(tuple(exception.frames[:1]), (name, exception))
-        self._slowed_runs += bool(findings.slowed_nodes)
+        if findings.slowed_nodes:
+            self._slowed_runs += 1
 
     def _rules(self, group: str) -> dict[str, int]:
         """Return the runs by rule. A rule is not fixed if any run with the patch breaks it."""
