@@ -34,3 +34,12 @@ def group_partition(group_id: str, partitions: int, formula: CoordinatorHash = A
     """
     value = java_hash(group_id)
     return ((value if formula == MASKED else abs(value)) & 0x7FFFFFFF) % partitions
+
+
+_ESCAPES = {ord(character): f"%{ord(character):02X}" for character in "%/#=,:[]"}
+
+
+@lru_cache(maxsize=1024)  # `translate` is slow
+def escaped(name: str) -> str:
+    """Return a name that a client chose, without the characters that separate the parts of a printed record."""
+    return name.translate(_ESCAPES)

@@ -151,6 +151,9 @@ UNREGISTERED = Reason(
 BUSY_APPLICATION = Reason(
     "busy-application", "a consumer did not poll", "An application did not poll, or an ACL kept it out of its group."
 )
+LEFT_MEMBER = Reason(
+    "left-member", "the member had left", "Kafka does not answer the SyncGroup of a member that has left its group."
+)
 MOVED_CLOCK = Reason(
     "moved-clock", "a clock was moved", "A fault moved the wall clock with which the node measures that time."
 )
@@ -242,6 +245,7 @@ REASONS = (
     LOST_WITH_LOG,
     WEAK_ACKS,
     BUSY_APPLICATION,
+    LEFT_MEMBER,
     MOVED_CLOCK,
     RESUMED_EPOCH,
     POSTPONED,

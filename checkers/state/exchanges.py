@@ -48,6 +48,10 @@ class Exchanges(EventRouter):
     def _take_stop(self, event: ev.NodeStopped) -> None:
         self._open.pop(event.node, None)
 
+    def open_at(self, kind: type[R], node: int | None) -> list[R]:
+        """Return the requests that the node has not answered."""
+        return [request for request in self._open[node].values() if isinstance(request, kind)]
+
     def waiting(self, kind: type[R], node: int | None, key: str | None) -> list[R]:
         """Return the requests about a group or a transactional id that the node has not answered."""
         return [request for request in self._open[node].values() if isinstance(request, kind) and request.key == key]

@@ -141,7 +141,7 @@ def _trial(run: CheckedExecution, result: RunResult) -> Trial:
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
         acted=tuple(flaw for flaw in run.spec.flaws or () if acts and any(map(acts.get, all_entries()[flaw].patches))),
-        triggered=triggered_flaws(run, violations),
+        triggered=triggered_flaws(run.spec.kafka_code, violations, result.events),
         differs=False,
     )
 

@@ -5,7 +5,7 @@ These parts keep their own state, so no repaired Python twin can be asked. Each 
 
 from collections.abc import Sequence
 
-from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject
 from fencepost.histories.event import Event
@@ -13,13 +13,15 @@ from fencepost.model.bugs.catalogue import is_known_for
 from fencepost.model.bugs.released import flaws_of
 
 
-def triggered_flaws(run: CheckedExecution, violations: Sequence[ReportedViolation]) -> dict[Subject, tuple[str, ...]]:
+def triggered_flaws(
+    code: KafkaCode | None, violations: Sequence[ReportedViolation], events: Sequence[Event]
+) -> dict[Subject, tuple[str, ...]]:
     """Return the flaws for each subject whose violations all follow a trigger that `explained_by` accepts."""
-    if (code := run.spec.kafka_code) is None or not violations:
+    if code is None or not violations:
         return {}
     from fencepost.harness.kafka_code.parts import PARTS
 
-    events, known = run.execution.recorder.events, {flaw.bug.bug_id for flaw in flaws_of(code.release, "kraft")}
+    known = {flaw.bug.bug_id for flaw in flaws_of(code.release, "kraft")}
     finders = filter(None, (PARTS[part].triggers for part in code.parts))
     acts = [act for find in finders for act in find(events, code.release) if act.flaw in known]
     return explained_by(acts, violations, events)

@@ -314,7 +314,7 @@ KAFKA_CODE = (
     Option(
         "--kafka-parts",
         Text("PARTS"),
-        "What --kafka-code replaces: all, or some of controller,raft.",
+        "What --kafka-code replaces: all, or some of controller,coordinator,raft.",
         "the controller, and each part that a patch changes",
     ),
     Option("--kafka-baseline", Text("VERSION|PATH"), "The build without your patch.", "the run's Kafka version"),

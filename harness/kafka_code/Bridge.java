@@ -23,6 +23,7 @@ public final class Bridge {
     public static void main(String[] arguments) throws Exception {
         System.setOut(System.err);
         pinSetOrder();
+        SeededRandom.install();
         serveUntilReply();
     }
 

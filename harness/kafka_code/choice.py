@@ -17,6 +17,7 @@ class Part(StrEnum):
     """A part of the simulated cluster that Kafka's classes can replace. Its folder has its name."""
 
     CONTROLLER = "controller"
+    COORDINATOR = "coordinator"
     RAFT = "raft"
 
 

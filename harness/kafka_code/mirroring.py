@@ -6,7 +6,7 @@ None of this is in the history. So a patch that never answers differently has ex
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
-from fencepost.harness.kafka_code.activity import CodeActivity
+from fencepost.harness.kafka_code.activity import CodeActivity, Frame
 from fencepost.harness.kafka_code.bridged import BridgedObject
 from fencepost.harness.kafka_code.findings import DifferentDecision
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER
@@ -35,6 +35,8 @@ class MirroredObject:
         self._activity = activity = node.simulation.shared(CodeActivity)
         self._node, self._wording = node, wording
         self._input: Mapping[str, Any] = {}
+        #: The baseline's last answer, if that was the first that differed.
+        self._last_usual: Mapping[str, Any] | None = None
         own, baseline = activity.measurement.own, activity.measurement.baseline
         is_unpatched = baseline is not None and activity.code.experiment.baseline_from_us == 0
         self._own = BridgedObject(java_class, *(baseline if baseline and is_unpatched else own))
@@ -50,12 +52,24 @@ class MirroredObject:
         """As `BridgedObject.reply`."""
         return self._compared(lambda one: one.reply(value))
 
+    def is_new_exception(self, answer: Mapping[str, Any]) -> bool:
+        """Return whether the patch has caused the exception in the last answer.
+
+        After the first difference, the baseline cannot be asked. An exception is then new if a changed class throws it.
+        """
+        if self._usual is not None or self._activity.code.is_extra_run:
+            return False
+        if self._last_usual is not None:
+            return "fault" not in self._last_usual
+        changed = {f"{one.outer_class.rpartition('.')[2]}.java" for one in self._activity.measurement.changes}
+        return any(Frame(*frame).file in changed for frame in answer["frames"][:1])
+
     def _compared(self, ask: Callable[[BridgedObject], dict[str, Any]]) -> dict[str, Any]:
-        answer = ask(self._own)
+        answer, self._last_usual = ask(self._own), None
         if self._usual is not None and _without_frames(usual := ask(self._usual)) != _without_frames(answer):
             if "waits" in usual:
                 self._usual.reply(None)
-            self._usual, words = None, self._wording
+            self._usual, self._last_usual, words = None, usual, self._wording
             self._activity.has_diverged = True
             lines = words.answer_lines(answer), words.answer_lines(usual)
             where = self._node.now_us, self._node.node_id, words.input_words(self._input)

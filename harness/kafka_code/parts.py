@@ -4,11 +4,13 @@ from collections.abc import Iterable
 
 from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.kafka_code.controller.part import CONTROLLER_PART
+from fencepost.harness.kafka_code.coordinator.part import COORDINATOR_PART
 from fencepost.harness.kafka_code.part import BridgedPart
 from fencepost.harness.kafka_code.raft.part import RAFT_PART
 
 PARTS: dict[Part, BridgedPart] = {
     Part.CONTROLLER: CONTROLLER_PART,
+    Part.COORDINATOR: COORDINATOR_PART,
     Part.RAFT: RAFT_PART,
 }
 

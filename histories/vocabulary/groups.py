@@ -55,6 +55,11 @@ class Tombstone(GroupEvent):
     record_offset: int
     batched_us: int | None = None
 
+    @property
+    def decided_us(self) -> int:
+        """When the coordinator validated it."""
+        return self.time_us if self.batched_us is None else self.batched_us
+
 
 class OffsetExpired(Tombstone, f="offset-expired"):
     """A committed offset expired.
@@ -106,6 +111,11 @@ class GroupMemberRemoved(GroupEvent, f="group-member-removed"):
     restored: str | None = None
     generation: Epoch
 
+    @property
+    def is_exchange(self) -> bool:
+        """Whether another member with the same instance id has taken its place."""
+        return self.why in ("replaced", "undone")
+
 
 class GroupMemberExpired(KeyedObservation, f="group-member-expired", section=Section.GROUPS, key="group"):
     """A member's timer expired."""
@@ -143,7 +153,8 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
 
     The event has the state of the whole group. `topics` maps each topic to [topic id, partition count], and `held` maps
     each partition to the member that holds it. Partitions are named by topic id and index, such as `orders@1f-0`. If
-    `why` is `undo`, the log has refused a batch, and the coordinator has taken back the changes in it.
+    `why` is `undo`, the log has refused a batch, and the coordinator has taken back the changes in it. It is
+    `undone creation` if the group was new or upgraded in that batch.
     """
 
     why: str
@@ -159,7 +170,7 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     @property
     def is_dropped(self) -> bool:
         """Whether the group is no longer a consumer group."""
-        return self.why in ("downgrade", "deletion")
+        return self.why in ("downgrade", "deletion", "undone creation")
 
     def by_id(self, partition: str) -> str:
         """Return the name that this event has for a partition such as `orders-0`."""
@@ -299,6 +310,11 @@ class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
     generation: Epoch = -1
     current_generation: Epoch | None = None
     coordinator_epoch: Epoch = -1
+
+    @property
+    def decided_us(self) -> int:
+        """When the coordinator validated it."""
+        return self.time_us if self.batched_us is None else self.batched_us
 
 
 class OffsetCommitAccepted(OffsetsAccepted, f="offset-commit-accepted"):

@@ -1,5 +1,6 @@
 """Messages of consumer groups (the classic protocol). A topic-partition is (topic, partition index)."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from fencepost.model.protocol.epochs import Generation, ReportedEpoch, UncheckedEpoch
@@ -15,6 +16,14 @@ CONSUMER_PROTOCOL_TYPE = "consumer"
 def partition_name(topic_partition: TopicPartition) -> str:
     """Return the name that histories use, such as `orders-0`."""
     return f"{topic_partition[0]}-{topic_partition[1]}"
+
+
+def indexes_by_topic(partitions: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
+    """Group partitions by their topic, as the protocol does."""
+    topics: dict[str, list[int]] = {}
+    for topic, index in partitions:
+        topics.setdefault(topic, []).append(index)
+    return topics
 
 
 @dataclass(slots=True)

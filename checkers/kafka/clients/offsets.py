@@ -113,6 +113,11 @@ class _Accepted:
     call: Event
     ret: Event | None = None
 
+    @property
+    def call_us(self) -> int:
+        """The earliest time at which it can have taken effect."""
+        return min(self.call.time_us, self.observed.decided_us)
+
 
 class ClientOffsets(SearchingChecker):
     """Checks that offset commits and fetches are linearizable within one coordinator epoch.
@@ -236,7 +241,7 @@ class ClientOffsets(SearchingChecker):
                 continue
             operations = _commits(commits, partition) + fetched
             operations += [
-                Operation(event.time_us, None, "forget", None, None, event.process)
+                Operation(event.decided_us, None, "forget", None, None, event.process)
                 for event in self._tombstones_of(group, epoch, partition)
             ]
             if ev.OffsetDeleted.F not in (self.header.observations or ()):  # an earlier release has not recorded them
@@ -254,16 +259,15 @@ class ClientOffsets(SearchingChecker):
         operations = [
             Operation(event.time_us, event.time_us, "join", None, event.generation, event.node) for event in joins
         ]
-        operations += [
-            Operation(event.time_us, event.time_us, "reset", None, None, event.node)
-            for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))
-        ]
+        resets: list[tuple[int, Event]] = [(one.decided_us, one) for one in self._tombstones_of(group, epoch, None)]
+        resets += [(one.time_us, one) for one in self._conversions.get((group, epoch), ())]
+        operations += [Operation(from_us, one.time_us, "reset", None, None, one.node) for from_us, one in resets]
         for accepted in self._accepted.get((group, epoch), {}).values():
             if accepted.observed.protocol is not None:  # a group of KIP-848, which has member epochs instead
                 continue
-            call, until = accepted.call, accepted.ret or accepted.observed
+            until = accepted.ret or accepted.observed
             commit = accepted.observed.generation, NONE_COMMITTED
-            operations.append(Operation(call.time_us, until.time_us, "commit", commit, None, call.process))
+            operations.append(Operation(accepted.call_us, until.time_us, "commit", commit, None, accepted.call.process))
         key = f"the generation of group {group}, coordinator epoch {epoch}"
         if failed := self.search(GENERATIONS, key, operations, _MODEL):
             self._report(GENERATIONS, group, epoch, "commits and generations", failed, end)
@@ -320,7 +324,7 @@ def _settled(fetches: list[_Fetch], commits: list[_Accepted]) -> list[_Fetch]:
 def _commits(commits: list[_Accepted], partition: str) -> list[Operation]:
     return [
         Operation(
-            accepted.call.time_us,
+            accepted.call_us,
             None if accepted.ret is None else accepted.ret.time_us,
             "commit",
             (None, accepted.observed.offsets[partition]),

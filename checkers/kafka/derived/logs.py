@@ -9,7 +9,8 @@ The replay uses the ledger, which knows each replica's records from its appends,
 *LogStateMatchesLog.* Example: broker 2 truncates its log to offset 7, but its epoch cache still says that epoch 4
 starts at offset 9. The next follower that asks where epoch 3 ends would keep two wrong records.
 
-*GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record.
+*GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record. If the write
+of a static member's replacement times out, Kafka undoes it in memory, although the record stays in the log.
 
 *GroupStateMatchesLog*, *TxnStateMatchesLog.* A coordinator can outlive its log, if that is deleted or its directory is
 wiped. Its state is counted as not checked until it loads the partition again.
@@ -37,7 +38,7 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import SHARE_GROUP_PREFIX
+from fencepost.histories.group_partitions import SHARE_GROUP_PREFIX, escaped
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_id_of
 
@@ -73,6 +74,8 @@ _OF_COORDINATORS = {
     "consumer groups": REPLAY,
     "transactions": TRANSACTION_STATE,
 }
+#: What Kafka has in memory for a consumer group's row that has no record: an epoch, a member's two rows, or its topics.
+_DEFAULT_ROWS = ("e0", "e1", "[]()", "e0 after e-1 STABLE []", "none")
 
 
 class _Replays:
@@ -242,12 +245,24 @@ class DerivedFromLogs(RowChecker):
         last = replays.last_values()
         if event.what == "consumer groups":  # Their keys are `group#table`, or `group#table#member`.
             expected = {key: value for key, value in last.items() if "#" in key}
-            self.compare(REPLAY, event, event.rows, expected, "a replay of its log")
+            rows = {key: value for key, value in event.rows.items() if key in expected or value not in _DEFAULT_ROWS}
+            self.compare(REPLAY, event, rows, expected, "a replay of its log")
             return
-        rows, expected = event.rows, replays.offset_rows(event.offset) | _group_rows(last)
+        expected = replays.offset_rows(event.offset) | _group_rows(last)
         if event.what == "groups":
-            expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
-        self.compare(GROUP_STATE, event, rows, expected, "a replay of its log")
+            expected = {name: row for name, row in expected.items() if name in event.rows or " offset/" in name}
+            self._restore_members(event, expected)
+        self.compare(GROUP_STATE, event, event.rows, expected, "a replay of its log")
+
+    def _restore_members(self, event: ev.DerivedState, expected: Rows) -> None:
+        """Expect the static members whose replacement this coordinator has undone since its load."""
+        timeline = self.state.timeline
+        load = timeline.last(event.index, ev.CoordinatorLoading, node=event.node, key=event.key)
+        for removal in timeline.later(load.index if load else -1, ev.GroupMemberRemoved, node=event.node):
+            if removal.restored is not None and (name := f"group/{escaped(removal.key)}") in expected:
+                generation, members = expected[name]
+                restored = (escaped(removal.restored) if one == escaped(removal.member) else one for one in members)
+                expected[name] = [generation, sorted(restored)]
 
 
 def _epoch_rows(epochs: Sequence[Sequence[int]]) -> Rows:
@@ -275,6 +290,8 @@ def _group_rows(last: Mapping[str, str]) -> Rows:
     for group, value in last.items():
         if "/" not in group and "#" not in group and not group.startswith(SHARE_GROUP_PREFIX):
             generation, _, members = value[1:-1].partition("[")
+            if generation == "0":
+                continue  # Kafka stores a new group before its first generation.
             assignments = dict(member.rsplit(":", 1) for member in members.split(",") if member)
             rows[f"group/{group}"] = [int(generation), sorted(assignments)]
             rows.update((f"assignment/{group}/{member}", assigned) for member, assigned in assignments.items())

@@ -68,6 +68,9 @@ class GivenAssignments(EventRouter):
         member = event.key, event.member
         self._expired[member] = max(self._expired.get(member, -1), event.generation)
         self.removals[member] = event
+        if event.restored is not None:
+            self._expired.pop((event.key, event.restored), None)
+            self.removals.pop((event.key, event.restored), None)
 
     @handles()
     def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:

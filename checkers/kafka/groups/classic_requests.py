@@ -15,6 +15,9 @@ subscription, and gets the current generation without a rebalance.
 has open then, even one for a later rebalance. That response may name a former leader, so its leader and subscriptions
 are counted as not checked.
 
+*GroupFollowsRequests.* If that write fails or times out, Kafka gives the replaced member its place back. Only a member
+that this coordinator has replaced may return in that way.
+
 *OffsetInUseNeverExpires.* In a classic group that has members, an offset expires only while the group is stable and no
 member subscribes to its topic (KIP-496).
 
@@ -31,6 +34,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
+from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
 from fencepost.checkers.kafka.offsets.generations import IN_USE, STALE
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.kafka.promises.decisions import DECIDED
@@ -80,12 +84,23 @@ class _Group:
     @property
     def is_rebalancing(self) -> bool:
         """Whether a rebalance must have begun. The replacement of a static member needs none."""
-        return self.has_join or any(removal.why != "replaced" for removal in self.removed.values())
+        return self.has_join or not all(removal.is_exchange for removal in self.removed.values())
 
     @property
     def has_join(self) -> bool:
         """Whether a member waits for the next generation."""
         return any(request.member or request.instance is None for request in self.waiting.values())
+
+    def restore(self, member: str, successor: str, instance: str | None) -> None:
+        """Give a static member back the place of its successor."""
+        self.members.add(member)
+        self.removed.pop(member, None)
+        self.storing.discard(instance)
+        inherited = self.inherited.pop(instance, ())
+        if self.assignment is not None:
+            self.assignment[member] = self.assignment.pop(successor, inherited)
+        if self.leader == successor:
+            self.leader = member
 
 
 class ClassicRequests(ExchangeChecker):
@@ -120,8 +135,8 @@ class ClassicRequests(ExchangeChecker):
                 del self._groups[node_and_group]
 
     @handles()
-    def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.OffsetDeleted) -> None:
-        """Forget a group that is deleted, or converted to the consumer protocol."""
+    def _on_end_of_group(self, event: ev.ConsumerGroupChanged | ev.Tombstone) -> None:
+        """Forget a group that is deleted, has expired, or converted to the consumer protocol."""
         if isinstance(event, ev.ConsumerGroupChanged) or (event.of is None and event.error is None):
             self._groups.pop((event.node, event.key), None)
 
@@ -133,6 +148,8 @@ class ClassicRequests(ExchangeChecker):
             group.inherited[event.instance] = (group.assignment or {}).get(event.member, ())
             if group.assignment is not None and not group.is_rebalancing:
                 group.storing.add(event.instance)
+        if event.restored is not None:
+            group.restore(event.restored, event.member, event.instance)
         group.members.discard(event.member)
         group.removed[event.member] = event
 
@@ -238,6 +255,9 @@ class ClassicRequests(ExchangeChecker):
         group = self._groups.get((event.node, event.key))
         if group is None or (event.generation < 0 and (not group.members or isinstance(event, ev.TxnOffsetsAccepted))):
             return
+        if has_changed_in_batch(self.state, event):
+            self.skip(STALE, NOT_OBSERVED)
+            return
         self.compared(STALE)
         if event.generation != group.generation or event.member not in group.members | group.rejoined:
             did = f"accepted a commit of {event.member or 'no member'} in generation {event.generation}"
@@ -250,6 +270,10 @@ class ClassicRequests(ExchangeChecker):
         group = self._groups.get((event.node, event.key))
         is_expiry = isinstance(event, ev.OffsetExpired)
         if group is None or event.of is None or event.error is not None or not (group.members or group.has_join):
+            return
+        has_new_join = event.batched_us and any(join.time_us >= event.batched_us for join in group.waiting.values())
+        if has_new_join or has_changed_in_batch(self.state, event):
+            self.skip(IN_USE, NOT_OBSERVED)
             return
         self.compared(IN_USE)
         did = f"{'expired' if is_expiry else 'deleted'} the offset of {event.of}"

@@ -12,7 +12,8 @@ returns a clause for the message, or None if nothing is wrong.
 a revocation.
 
 *GroupResponseIsTrue.* While a member has a regular expression, topics beyond those that it has named are counted as not
-checked.
+checked. So is the epoch of a member whose join downgrades the group: Kafka can give it another one than the classic
+group has, and the member then joins again.
 """
 
 from types import MappingProxyType
@@ -22,6 +23,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.coordinators import is_entitled
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
+from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
@@ -82,7 +84,9 @@ class ConsumerRequests(ExchangeChecker):
         elif request is not None and (group.why == "downgrade" or request.member in ("", group.member)):
             self._around[request.index] = before, group
         self.compared(FOLLOWS)
-        if before is not None and not group.is_dropped and (problem := self._change_problem(before, group, request)):
+        if before is None or group.is_dropped or group.why == "undo":
+            return
+        if problem := self._change_problem(before, group, request):
             self.report_coordinator(FOLLOWS, problem, group, before, *filter(None, [request]))
 
     def _change_problem(self, before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
@@ -113,6 +117,9 @@ class ConsumerRequests(ExchangeChecker):
         group = self._groups.get((event.node, event.key))
         self.compared(STALE)
         if group is not None and group.members and event.generation < 0:
+            if has_changed_in_batch(self.state, event):
+                self.withdraw(STALE, NOT_OBSERVED)
+                return
             did = f"accepted a commit without a member epoch, although it has the members {sorted(group.members)}"
             self.report_coordinator(STALE, did, event, group)
 
@@ -178,7 +185,9 @@ class ConsumerRequests(ExchangeChecker):
             assigned = {_by_name(partition) for partition in member["assigned"]}
             is_right = assigned.issuperset(response.assignment or ())
             return None if is_right else f"and gave it {response.assignment}. Its assignment is {member['assigned']}"
-        if response.generation != member["epoch"]:
+        if response.generation != member["epoch"] and after.why == "downgrade":
+            self.skip(TRUE_RESPONSE, NOT_OBSERVED)
+        elif response.generation != member["epoch"]:
             return f"and gave it epoch {response.generation} instead of {member['epoch']}"
         old = member if before is None else before.members.get(name, member)
         return self._subscription_problem(old, member, name, request) or (

@@ -39,6 +39,7 @@ from fencepost.checkers.kafka.groups.rules import (
     STABLE_STATE,
 )
 from fencepost.checkers.kafka.groups.torn_groups import TornGroups
+from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
 from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE
 from fencepost.checkers.kafka.promises.decisions import DECIDED
@@ -50,7 +51,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
 #: The reasons for a snapshot that does not follow from the one before it.
-_NEW_STATE = ("load", "creation", "upgrade")
+_NEW_STATE = ("load", "creation", "upgrade", "undo")
 #: The error for a request that a newer one has overtaken.
 _LATE = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 
@@ -125,6 +126,8 @@ class ConsumerGroupStates(BaseChecker):
             self._groups.pop(key, None)
             if group.state == "Stable":  # A downgraded group that does not rebalance keeps the target.
                 self._check_target(group)
+            if group.why == "deletion":
+                self._check_deletion(group)
             return
         if group.why in _NEW_STATE or before is None:
             before, self._owners[key] = None, {}
@@ -137,6 +140,13 @@ class ConsumerGroupStates(BaseChecker):
         if is_in_order and self._torn.note_repair(group):
             self._owners[key] = {}
         self._check_owners(group, self._owners[key])
+
+    def _check_deletion(self, group: ev.ConsumerGroupChanged) -> None:
+        self.compared(IN_USE)
+        if group.members:
+            self.report(
+                IN_USE, f"{_subject(group)} was deleted, although it has the member {min(group.members)}", group
+            )
 
     def _report_state(
         self, rule: Rule, message: str, group: ev.ConsumerGroupChanged, others: Sequence[int] = ()
@@ -306,6 +316,10 @@ class ConsumerGroupStates(BaseChecker):
         group, epoch = self._groups.get((event.node, event.key)), event.generation
         if group is None or not event.protocol or epoch < 0:
             return
+        if has_changed_in_batch(self.state, event):
+            self.skip(STALE, NOT_OBSERVED)
+            self.skip(OWNER, NOT_OBSERVED)
+            return
         self.compared(STALE)
         self.compared(OWNER)
         member = group.members.get(event.member or "")
@@ -342,6 +356,9 @@ class ConsumerGroupStates(BaseChecker):
     @handles()
     def _check_unused(self, event: ev.Tombstone) -> None:
         if (group := self._groups.get((event.node, event.key))) is None:
+            return
+        if has_changed_in_batch(self.state, event):
+            self.skip(IN_USE, NOT_OBSERVED)
             return
         self.compared(IN_USE)
         topic = topic_of(event.of or "")

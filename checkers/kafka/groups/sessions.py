@@ -143,7 +143,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
     @handles()
     def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged) -> None:
-        renews = isinstance(event, ev.GroupGeneration) or event.why in ("load", "upgrade", "downgrade")
+        renews = isinstance(event, ev.GroupGeneration) or event.why in ("load", "upgrade", "downgrade", "undo")
         if isinstance(event, ev.ConsumerGroupChanged) and event.why == "upgrade":
             self._check_upgrade(event)
         self._set_members(event, event.key, event.members, renews)
@@ -183,14 +183,21 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
     @handles()
     def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
-        self._set_members(
-            event, event.key, self._members.get((event.node, event.key), set()) - {event.member}, renews=False
-        )
+        others = self._members.get((event.node, event.key), set()) - {event.member}
+        self._set_members(event, event.key, others.union(filter(None, [event.restored])), renews=False)
         self.compared(FOLLOWS)
+        if event.why == "undone" and not self._was_replaced(event):
+            did = f"put member {event.restored} in the place of {event.member}, but it had not replaced that member"
+            self.report_coordinator(FOLLOWS, did, event)
         request = self.state.exchanges.handled_at(ev.GroupRequest, event)  # None if a timer has removed the member
         if event.why in ("left", "replaced") and not _asks_for(request, event):
             did = f"removed member {event.member} ({event.why}), but no request had asked for that"
             self.report_coordinator(FOLLOWS, did, event)
+
+    def _was_replaced(self, undoing: ev.GroupMemberRemoved) -> bool:
+        earlier = self.state.timeline.earlier(undoing.index, ev.GroupMemberRemoved, node=undoing.node, key=undoing.key)
+        last = next((one for one in earlier if one.member == undoing.restored), None)
+        return last is not None and (last.why, last.instance) == ("replaced", undoing.instance)
 
     def _check_upgrade(self, event: ev.ConsumerGroupChanged) -> None:
         """Check that an upgrade to the consumer protocol keeps all members, except a replaced static one."""

@@ -19,6 +19,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.stale_authority import STALE_AUTHORITY, stale_change
+from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -113,7 +115,9 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_stored(self, event: ev.GroupAssignment | ev.OffsetsAccepted) -> None:
-        if isinstance(event, ev.GroupAssignment) or event.protocol is None:  # a classic group
+        if isinstance(event, ev.OffsetsAccepted) and has_changed_in_batch(self.state, event):
+            self.skip(STALE_AUTHORITY, NOT_OBSERVED)
+        elif isinstance(event, ev.GroupAssignment) or event.protocol is None:  # a classic group
             self._compare(event, self._group(event), (EpochKind.GENERATION, event.key), event.generation)
 
     @handles()

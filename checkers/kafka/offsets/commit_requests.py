@@ -53,6 +53,10 @@ RETAINED = Rule(
 )
 
 
+#: Kafka stores these times in whole milliseconds.
+_RESOLUTION_US = 1000
+
+
 class _Commit(NamedTuple):
     """An accepted offset and its record.
 
@@ -93,7 +97,7 @@ class CommitRequests(ExchangeChecker):
             return False
         if isinstance(event, ev.AppCommit):
             return event.type == OK and bool(event.offsets) and not event.transactional_id
-        return True
+        return not isinstance(event, ev.OffsetExpired) or event.of is not None
 
     # --- commits --------------------------------------------------------------------------------------------------
 
@@ -109,8 +113,8 @@ class CommitRequests(ExchangeChecker):
                 self.report_coordinator(
                     AS_SENT, f"appended {_words(event)}, but no request had asked for that", event, *waiting[-1:]
                 )
-        request = self.state.exchanges.handled_at(ev.GroupRequest, event)
-        retention_us = None if request is None else request.retention_us
+        own = [one for one in waiting if one.index in requests and one.time_us <= event.decided_us]
+        retention_us = own[-1].retention_us if own else None
         for partition, offset in (event.record_offsets or {}).items():
             entry = entry_at(self.state.ledger.named.get(event.partition), event.node, offset)
             self._commits.setdefault((event.key, partition), []).append(_Commit(event, entry, retention_us))
@@ -172,7 +176,7 @@ class CommitRequests(ExchangeChecker):
     def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged | ev.GroupMemberRemoved) -> None:
         if not isinstance(event, ev.GroupMemberRemoved):
             self._emptied[event.node, event.key] = None
-        elif event.why != "replaced":
+        elif not event.is_exchange:
             self._emptied[event.node, event.key] = event
 
     @handles()
@@ -198,6 +202,8 @@ class CommitRequests(ExchangeChecker):
         The retention counts from the last non-transactional commit in the coordinator's log, or from a later
         transactional one, which may or may not have been aborted. The expiry passes if any of these was old enough.
         """
+        if event.of is None:
+            return  # A group without offsets may go at any time.
         log = self.state.ledger.named[event.partition].replica(event.node)
         possible: list[_Commit] = []
         for commit in reversed(self._commits.get((event.key, event.of), ())):
@@ -221,7 +227,9 @@ class CommitRequests(ExchangeChecker):
     def _may_look_expired(self, commit: _Commit, expiry: ev.OffsetExpired) -> bool:
         """Whether the retention is over, by the clocks of the coordinators that took and read the timestamp."""
         due_us, since = self._due(commit, expiry)
+        due_us -= _RESOLUTION_US
         if since is commit.event:
+            due_us -= commit.event.time_us - commit.event.decided_us
             return self.state.clocks.longest_age_us(since, expiry) >= due_us - since.time_us
         # The group became empty at some time after that removal, perhaps under another coordinator.
         return expiry.time_us + self.state.coordinators_clock_error_us(expiry.partition, since, expiry) >= due_us

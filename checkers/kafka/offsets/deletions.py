@@ -236,13 +236,13 @@ class OffsetDeletions(BaseChecker):
         commits = self._commits.get(_Place(event.key, partition))
         if self.header.offers(ev.DeletionReceived.F):
             news = timeline.last(event.index, ev.DeletionReceived, node=event.node, key=topic_of(partition))
-            if news is None or (commits and news.index < commits[-1].index):
+            if news is None or (commits and _precedes(news, commits[-1])):
                 return False
         if self.header.mode != KRAFT or not commits:
             return True
         # A deletion counts from the first metadata that the coordinator had not applied at the last commit.
         applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
-        known_end = next((one.end_offset for one in applied if one.role == "broker"), 0)
+        known_end = next((one.end_offset for one in applied if one.role == "broker" and _precedes(one, commits[-1])), 0)
         unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known_end)
         return self.state.may_be_deleted(topic_of(partition), next(unknown, event.index))
 
@@ -338,6 +338,11 @@ class OffsetDeletions(BaseChecker):
             return is_stable and is_committed
         is_known = is_stable or (is_committed and deletion.is_committed_by_its_coordinator)
         return self._loads.get((home, deletion.epoch), -1) < deletion.since and is_known
+
+
+def _precedes(event: Event, commit: ev.OffsetsAccepted) -> bool:
+    """Return whether the event came before the coordinator validated the commit."""
+    return event.index < commit.index and (commit.batched_us is None or event.time_us < commit.batched_us)
 
 
 def deletes(invocation: OffsetOperation, partition: str | None) -> bool:

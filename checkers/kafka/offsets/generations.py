@@ -21,6 +21,8 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -133,7 +135,10 @@ class Generations(BaseChecker):
         group, member = self._group(event), event.member
         group.removed.setdefault(member, event)
         group.members.pop(member, None)
-        if event.why == "replaced":
+        if event.restored is not None:
+            group.removed.pop(event.restored, None)
+            group.members[event.restored] = event.instance
+        if event.is_exchange:
             # Static membership: the instance's new member takes over what the old one owned.
             group.assigned = {key: owner for key, owner in group.assigned.items() if owner.member != member}
 
@@ -170,13 +175,17 @@ class Generations(BaseChecker):
             f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}"
         )
         of_instance = event.current_member_of_instance
-        removed = group.removed.get(member or "")
-        if removed is not None:
+        if has_changed_in_batch(self.state, event):  # The event's own fields are those of the decision.
+            self.skip(OWNER, NOT_OBSERVED)
+            removed = {name: one for name, one in group.removed.items() if one.time_us < event.decided_us}
+            group = _GroupState(removed=removed)
+        removal = group.removed.get(member or "")
+        if removal is not None:
             self.report(
                 STALE,
-                f"{accepted}, but it had removed that member at {seconds(removed.time_us)}",
+                f"{accepted}, but it had removed that member at {seconds(removal.time_us)}",
                 event,
-                (removed.index,),
+                (removal.index,),
             )
         elif of_instance is not None and of_instance != member:
             self.report(
@@ -213,6 +222,9 @@ class Generations(BaseChecker):
     def _check_unused(self, event: ev.Tombstone) -> None:
         """Check that no member uses the offset or the group that a tombstone deletes."""
         if not self.is_due(event):
+            return
+        if has_changed_in_batch(self.state, event):
+            self.skip(IN_USE, NOT_OBSERVED)
             return
         self.compared(IN_USE)
         group, partition = self._group(event), event.of

@@ -6,6 +6,9 @@ healthy, with a leader and a full ISR.
 *RebalanceCompletes.* A generation does not count if its leader sends nothing any more, because that consumer was closed
 while it waited for the join.
 
+*RequestAnswered.* Kafka never answers the SyncGroup of a member that leaves while it waits. That is counted as not
+checked.
+
 *VoterAdditionEnds.* Example: the leader never asks the new voter for its versions, so each attempt times out. The first
 attempts after the faults may meet a broken connection, or a voter that is still starting.
 
@@ -22,7 +25,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
-from fencepost.checkers.policy.causes import BUSY_APPLICATION, NODE_MISSING, Cause
+from fencepost.checkers.policy.causes import BUSY_APPLICATION, LEFT_MEMBER, NODE_MISSING, Cause
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -155,6 +158,9 @@ class UnfinishedWork(RecoveryChecker):
         if event.node in heal.outside:
             self.skip(ANSWERED, NODE_MISSING)
             return
+        if event.request == "SyncGroupRequest" and self._have_senders_left(event.node):
+            self.skip(ANSWERED, LEFT_MEMBER)
+            return
         self.compared(ANSWERED)
         if event.timed_out_us <= heal.time_us:
             message = (
@@ -162,6 +168,17 @@ class UnfinishedWork(RecoveryChecker):
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
             )
             self.report(ANSWERED, message, event, cause=self._cause(event.node))
+
+    def _have_senders_left(self, node: int) -> bool:
+        """Whether each SyncGroup that waits at a coordinator is of a member that has left since."""
+        syncs = [one for one in self.state.exchanges.open_at(ev.GroupRequest, node) if one.api == "sync"]
+        return bool(syncs) and all(
+            any(
+                (removal.member, removal.why) == (sync.member, "left")
+                for removal in self.state.timeline.later(sync.index, ev.GroupMemberRemoved, node=node, key=sync.key)
+            )
+            for sync in syncs
+        )
 
     def _check_reassignments(self, end: Event) -> None:
         for request, response in self._acknowledged:

@@ -15,7 +15,7 @@ from fencepost.harness.results.violations.reported import violations_of
 def ask_about_triggers(run: CheckedExecution, trials: Trials) -> FlawsBySubject:
     """Return the flaws behind the violations that follow a trigger, and nothing about the others."""
     violations = violations_of(run.results)
-    triggered = triggered_flaws(run, violations)
+    triggered = triggered_flaws(run.spec.kafka_code, violations, run.execution.recorder.events)
     if not run.header.different_decisions:
         return dict(triggered)
 

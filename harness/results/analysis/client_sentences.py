@@ -19,6 +19,8 @@ _CHANGES = {
     "upgrade": "upgraded group {group} to the consumer protocol",
     "downgrade": "downgraded group {group} to the classic protocol",
     "deletion": "deleted group {group}",
+    "undo": "took back its last changes of group {group}",
+    "undone creation": "took back the creation or upgrade of group {group}",
     "load": "loaded group {group}",
     "removal": "updated group {group} after the removal of {member}",
     "static leave": "noted that the static member {member} of group {group} has left",

@@ -5,8 +5,9 @@ from dataclasses import replace
 from fencepost.harness.kafka_code.choice import Part, part_words
 from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, require_kraft
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, require_kraft, uses_share_groups
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import MASKED
 from fencepost.model.bugs.catalogue import find_bug
 
 
@@ -44,4 +45,8 @@ def _why_model_is_needed(spec: RunSpec, part: Part) -> str | None:
             return f"{name} changes decisions that Kafka's classes make as the {part_words([part])}"
     if part is Part.RAFT and not config_of(spec).kafka.raft_prevote:
         return "fencepost.raft.prevote=false switches off what Kafka's Raft always does"
+    if part is Part.COORDINATOR and uses_share_groups(spec):
+        return "the workload has share groups, which need the simulated group coordinator"
+    if part is Part.COORDINATOR and spec.coordinator_hash == MASKED:
+        return "the run puts groups into other partitions than Kafka's group coordinator does"
     return None

@@ -12,7 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.kafka_code.choice import KafkaCode, parts_in
+from fencepost.harness.kafka_code.choice import KafkaCode, Part, parts_in
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
@@ -366,6 +366,8 @@ def uses_share_groups(spec: RunSpec) -> bool:
     if spec.workload_kind:
         return spec.workload_kind == SHARE
     is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
+    if spec.kafka_code is not None and Part.COORDINATOR in spec.kafka_code.parts:
+        return False
     return is_chosen and (spec.release is None or spec.release.has_share_groups)
 
 

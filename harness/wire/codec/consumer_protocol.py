@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from fencepost.harness.wire.codec.reader import MalformedError, Reader
-from fencepost.model.protocol.group import TopicPartition
+from fencepost.model.protocol.group import TopicPartition, indexes_by_topic
 
 
 class Subscription(NamedTuple):
@@ -50,14 +50,6 @@ def _partitions(reader: Reader) -> tuple[TopicPartition, ...]:
         topic = reader.string() or ""
         partitions += [(topic, reader.number("int32")) for _ in range(reader.array_length())]
     return tuple(partitions)
-
-
-def indexes_by_topic(partitions: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
-    """Group partitions by their topic, as the protocol does."""
-    topics: dict[str, list[int]] = {}
-    for topic, index in partitions:
-        topics.setdefault(topic, []).append(index)
-    return topics
 
 
 def encoded_subscription(topics: tuple[str, ...]) -> bytes:

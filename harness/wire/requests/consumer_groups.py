@@ -16,7 +16,6 @@ from fencepost.harness.wire.broker.api import (
 )
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.shared import SharedContext
-from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.acls import authorized_operations
@@ -31,6 +30,7 @@ from fencepost.model.protocol.consumer_group import (
     DescribeGroupResponse,
     TopicIdPartition,
 )
+from fencepost.model.protocol.group import indexes_by_topic
 
 
 def _joins(request: Message, _: SharedContext) -> Iterator[Described]:

@@ -7,12 +7,12 @@ log knows, and the transactions of the broker's coordinator. `call.may` asks the
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error
-from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.model.broker.transactions import state
 from fencepost.model.broker.transactions.apis import TRANSACTIONAL_ID
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.protocol import errors, patterns
+from fencepost.model.protocol.group import indexes_by_topic
 
 _STATES = (state.EMPTY, state.ONGOING, *state.PREPARED, *state.COMPLETED, state.DEAD, "PrepareEpochFence")
 

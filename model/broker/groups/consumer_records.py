@@ -10,7 +10,7 @@ and current assignments. A *row* is one key of that type.
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from fencepost.model.broker.groups.records import escaped
+from fencepost.histories.group_partitions import escaped
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 from fencepost.model.protocol.group import Protocols, partition_name
 

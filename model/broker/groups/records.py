@@ -4,18 +4,10 @@ A key identifies an offset or a group. The value is its latest state, or None fo
 a short form, because a history names a record as `key=value`.
 """
 
-from functools import lru_cache
 from typing import NamedTuple
 
+from fencepost.histories.group_partitions import escaped
 from fencepost.model.protocol.group import CONSUMER_PROTOCOL_TYPE, Protocols, TopicPartition, partition_name
-
-_ESCAPES = {ord(character): f"%{ord(character):02X}" for character in "%/#=,:[]"}
-
-
-@lru_cache(maxsize=1024)  # `translate` is slow
-def escaped(name: str) -> str:
-    """Return a name that a client chose, without the characters that separate the parts of a printed record."""
-    return name.translate(_ESCAPES)
 
 
 class OffsetKey(NamedTuple):

@@ -112,11 +112,15 @@ class GroupService:
 
     # --- its state --------------------------------------------------------------------------------------------------
 
+    @property
+    def partition_count(self) -> int:
+        """The number of partitions that __consumer_offsets has, or will have."""
+        topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
+        return self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
+
     def partition_of(self, group_id: str) -> int:
         """The partition of __consumer_offsets that a group belongs to."""
-        topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
-        count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
-        return group_partition(group_id, count, self._config.coordinator_hash)
+        return group_partition(group_id, self.partition_count, self._config.coordinator_hash)
 
     @property
     def shards(self) -> list[GroupPartition]:

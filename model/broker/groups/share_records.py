@@ -3,8 +3,7 @@
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.histories.group_partitions import SHARE_GROUP_PREFIX
-from fencepost.model.broker.groups.records import escaped
+from fencepost.histories.group_partitions import SHARE_GROUP_PREFIX, escaped
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 
 

@@ -2,9 +2,10 @@
 
 from typing import Any
 
+from fencepost.histories.group_partitions import escaped
 from fencepost.model.broker.groups.classic_state import DEAD, STABLE
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
-from fencepost.model.broker.groups.records import OffsetKey, escaped
+from fencepost.model.broker.groups.records import OffsetKey
 from fencepost.model.protocol.group import partition_name
 
 

@@ -11,7 +11,7 @@ Not modelled: two-phase commit (KIP-939). Kafka's PrepareEpochFence is never sto
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.model.broker.groups.records import escaped
+from fencepost.histories.group_partitions import escaped
 from fencepost.model.protocol.group import TopicPartition, partition_name
 
 EMPTY, ONGOING = "Empty", "Ongoing"

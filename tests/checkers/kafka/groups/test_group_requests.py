@@ -165,7 +165,7 @@ def test_only_a_full_group_refuses_a_new_member(limit, rules):
     assert broken_rules(header, [*events[: group.index + 1], refusal], ConsumerGroupStates) == rules
 
 
-@pytest.mark.parametrize(("early_us", "rules"), [(0, set()), (1, {"OffsetKeptForRetention"})])
+@pytest.mark.parametrize(("early_us", "rules"), [(1000, set()), (1001, {"OffsetKeptForRetention"})])
 def test_an_offset_expires_only_after_its_retention(early_us, rules):
     events, header = run("consumer").recorder.events, run("consumer").header
     commit = next(one for one in events if one.f == "offset-commit-accepted")

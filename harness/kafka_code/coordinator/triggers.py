@@ -1,0 +1,205 @@
+"""Finds in a history what sets off the known flaws of Kafka's group coordinator.
+
+A trigger is about one group, or one partition of __consumer_offsets. It lasts only as long as the flaw's harm can.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.state.event_index import NOW, EventIndex
+from fencepost.checkers.state.exchanges import Exchanges
+from fencepost.harness.kafka_code.part import Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import ABSOLUTE, OFFSETS_TOPIC, group_partition
+from fencepost.model.protocol import errors
+
+_JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
+
+
+def coordinator_triggers(events: Sequence[Event], release: str) -> Iterable[Act]:
+    """Return the triggers of the flaws of all releases."""
+    history = _History()
+    history.take_all(events)
+    finders = (
+        _second_elections,
+        _compactions_during_loads,
+        _refusals,
+        _timeouts_after_leaving,
+        _early_upgrades,
+        _conversions,
+        _late_heartbeats,
+        _late_commits,
+        _deposed_coordinators,
+        _expiries_in_transactions,
+    )
+    return [act for find in finders for act in find(history)]
+
+
+class _History(EventIndex):
+    def consumer_group(self, event: Event) -> ev.ConsumerGroupChanged | None:
+        """Return the event's consumer group as its coordinator had it just before."""
+        group = self.last(event.index, ev.ConsumerGroupChanged, node=event.node, key=event.key)
+        return None if group is None or group.is_dropped else group
+
+    def member(self, event: Event, member_id: str | None) -> ev.GroupMember | None:
+        """Return a member of that group."""
+        group = self.consumer_group(event)
+        return None if group is None else group.members.get(member_id or "")
+
+    def home(self, group: str) -> str:
+        """Return the group's partition. Each partition is loaded when the topic is created."""
+        count = len({load.key for load in self.all(ev.CoordinatorLoading)})
+        return f"{OFFSETS_TOPIC}-{group_partition(group, count, ABSOLUTE)}"
+
+    def with_groups(self, time_us: int, flaw: str, partition: str) -> list[Act]:
+        """Return a lasting trigger on a partition, and on each of its groups."""
+        groups = sorted({event.key for event in self.all(ev.GroupRequest) if self.home(event.key) == partition})
+        return [Act(time_us, flaw, one) for one in (partition, *groups)]
+
+    def until_known(self, refusal: ev.MemberRefused, flaw: str) -> Act:
+        """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
+        states = self.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
+        return Act(refusal.time_us, flaw, refusal.key, next(states, refusal).time_us)
+
+    def until_new_assignment(self, event: Event, flaw: str, group: str, epoch: int) -> Act:
+        """Return a trigger that ends when the group gets an assignment after that epoch."""
+        later = self.later(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
+        ends = (one for one in later if not isinstance(one, ev.ConsumerGroupChanged) or one.assignment_epoch > epoch)
+        return Act(event.time_us, flaw, group, next((one.time_us for one in ends), None))
+
+
+def _at_once(event: ev.KeyedObservation, flaw: str) -> Act:
+    return Act(event.time_us, flaw, event.key, event.time_us)
+
+
+def _second_elections(history: _History) -> Iterator[Act]:
+    """A load ends before it has read its log, and the load before it was cut off by a resignation."""
+    kinds = ev.CoordinatorLoading, ev.CoordinatorLoaded
+    for end in history.all(ev.CoordinatorLoaded):
+        if end.loaded_to < end.log_end_offset:
+            own = history.earlier(end.index, *kinds, node=end.node, key=end.key)
+            if [type(one) for one, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
+                yield from history.with_groups(end.time_us, "GROUP-ELECTED-TWICE", end.key)
+
+
+def _compactions_during_loads(history: _History) -> Iterator[Act]:
+    for failure in history.all(ev.CoordinatorUnloaded):
+        if failure.error is not None:
+            last = history.last(
+                failure.index, ev.CoordinatorLoading, ev.LogCompacted, node=failure.node, key=failure.key
+            )
+            if isinstance(last, ev.LogCompacted):
+                yield from history.with_groups(failure.time_us, "KAFKA-19862", failure.key)
+
+
+def _refusals(history: _History) -> Iterator[Act]:
+    """A member that the group knows joins again."""
+    for refusal in history.all(ev.MemberRefused):
+        group, member = history.consumer_group(refusal), history.member(refusal, refusal.member)
+        if group is None or refusal.member_epoch != ev.JOIN_EPOCH:
+            continue
+        is_held = any(refusal.instance and one["instance"] == refusal.instance for one in group.members.values())
+        if refusal.error == errors.GROUP_MAX_SIZE_REACHED and is_held:
+            yield history.until_known(refusal, "KAFKA-20601")
+        elif refusal.error == errors.FENCED_MEMBER_EPOCH and member is not None:
+            yield history.until_known(refusal, "KAFKA-19233")
+        elif refusal.error == errors.UNRELEASED_INSTANCE_ID and member and member["instance"] == refusal.instance:
+            yield history.until_known(refusal, "STATIC-SELF-FENCE")
+
+
+def _timeouts_after_leaving(history: _History) -> Iterator[Act]:
+    for removal in history.all(ev.GroupMemberRemoved):
+        member = history.member(removal, removal.member) if removal.why == "rebalance-timeout" else None
+        if member is not None and (member["epoch"], member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
+            yield _at_once(removal, "STATIC-LEAVE-REVOKING")
+
+
+def _early_upgrades(history: _History) -> Iterator[Act]:
+    """A member of the consumer protocol joins while a classic member waits for a generation."""
+    exchanges, upgrades = Exchanges(), set[int]()
+    for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.NodeStopped):
+        exchanges.feed(event)
+        if isinstance(event, ev.GroupRequest) and (event.api, event.generation) == _JOIN:
+            apis = [one.api for one in exchanges.waiting(ev.GroupRequest, event.node, event.key)]
+            if "join" in apis and history.consumer_group(event) is None:
+                upgrades.add(event.index)
+        elif isinstance(event, ev.GroupResponse) and exchanges.answered.index in upgrades:
+            # The rule blames the client's operation, which ends a little later.
+            ends = (one for one in history.later(event.index, ev.KafkaOperation, key=event.key) if one.error)
+            if event.error == errors.UNKNOWN_SERVER_ERROR:
+                yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, next(ends, event).time_us)
+
+
+def _conversions(history: _History) -> Iterator[Act]:
+    """A group changes its protocol, and keeps an assignment that is out of date."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        group, epoch = change.key, change.group_epoch
+        if change.why not in ("upgrade", "downgrade"):
+            continue
+        removal = history.last(change.index, ev.GroupMemberRemoved, node=change.node, key=group)
+        is_replacement = removal is not None and (removal.why, removal.time_us) == ("replaced", change.time_us)
+        if change.why == "upgrade" and is_replacement:
+            yield history.until_new_assignment(change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
+        elif change.why == "downgrade" and is_replacement and change.state == "Stable":
+            yield history.until_new_assignment(change, "KAFKA-19546", group, epoch)
+        elif change.why == "downgrade":
+            yield from _loads_after_downgrade(history, change)
+
+
+def _loads_after_downgrade(history: _History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:
+    group, epoch = downgrade.key, downgrade.group_epoch
+    for report in history.later(downgrade.index, ev.DerivedState, key=downgrade.partition):
+        loaded = loaded_groups(report).get(group)
+        if loaded is not None and loaded.generation == epoch:
+            yield history.until_new_assignment(report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
+
+
+def _late_heartbeats(history: _History) -> Iterator[Act]:
+    """A request that a newer one of its member has overtaken changes the group."""
+    newest: dict[tuple[str, str], int] = {}
+    for request in history.all(ev.GroupRequest):
+        if request.sequence is None or not request.member:
+            continue
+        if request.sequence > newest.get((request.key, request.member), -1):
+            newest[request.key, request.member] = request.sequence
+            continue
+        effect = history.following(request, ev.ConsumerGroupChanged, ev.MemberRefused, key=request.key)
+        if effect is not None and effect.time_us == request.time_us:
+            yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key)
+
+
+def _late_commits(history: _History) -> Iterator[Act]:
+    """A commit has its member's epoch, and a partition that the member no longer holds."""
+    for commit in history.all(ev.OffsetsAccepted):
+        group = history.consumer_group(commit) if commit.protocol else None
+        member = group and group.members.get(commit.member or "")
+        if group and member and commit.generation == member["epoch"]:
+            held = {*member["assigned"], *member["revoking"]}
+            if not held.issuperset(map(group.by_id, commit.offsets)):
+                yield _at_once(commit, "LATE-GROUP-COMMIT")
+
+
+def _deposed_coordinators(history: _History) -> Iterator[Act]:
+    """A coordinator still serves a group for which its successor takes offsets. A pipeline's fetch is not recorded."""
+    serving: dict[tuple[int, str | None], int] = {}
+    for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
+        if isinstance(event, ev.CoordinatorLoaded):
+            serving[event.node, event.key] = event.coordinator_epoch
+        elif not isinstance(event, ev.TxnOffsetsAccepted):
+            serving = {
+                one: epoch for one, epoch in serving.items() if one[0] != event.node or event.key not in (None, one[1])
+            }
+        elif any(key == event.partition and epoch < event.coordinator_epoch for (_, key), epoch in serving.items()):
+            yield Act(event.time_us, "TXN-DEPOSED-OFFSET-FETCH", event.key)
+
+
+def _expiries_in_transactions(history: _History) -> Iterator[Act]:
+    """A group expires after a transaction has sent offsets for it, and before that transaction's marker."""
+    for expiry in history.all(ev.OffsetExpired):
+        commit = history.last(expiry.index, ev.TxnOffsetsAccepted, key=expiry.key) if expiry.of is None else None
+        if commit is not None:
+            appends = history.later(commit.index, ev.LogAppend, node=expiry.node, key=expiry.partition)
+            markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
+            if next((one.index for one in markers), NOW) > expiry.index:
+                yield Act(expiry.time_us, "KAFKA-19163", expiry.key)
