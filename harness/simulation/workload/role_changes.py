@@ -16,6 +16,7 @@ from fencepost.harness.simulation.workload.clients import Operations, new_topic
 from fencepost.harness.simulation.workload.life_cycles import LifeCycles
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.partition_names import index_of, topic_of
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.transaction_steps import Flush, Pause, Send, TransactionStep
 from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.histories.workload import Op
@@ -77,7 +78,8 @@ class RoleChanges:
     ) -> None:
         self._rng, self._replicas, self._has_transactions = rng, list(replicas), has_transactions
         self._name, self._wide = f"episode-{number}", f"wide-{number}"
-        self._usual = [(topic_of(one), index_of(one)) for one in usual if not one.startswith(INTERNAL_TOPICS)]
+        internal = (*INTERNAL_TOPICS, REMOTE_METADATA_TOPIC)
+        self._usual = [(topic_of(one), index_of(one)) for one in usual if not one.startswith(internal)]
         self._timeout_us = config.producer.transaction_timeout_us
         self.partitions = [f"{self._name}-{index}" for index in range(PARTITIONS)]
         self._lives = LifeCycles(

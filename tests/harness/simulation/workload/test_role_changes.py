@@ -48,6 +48,14 @@ def test_a_few_seeds_have_each_episode_for_each_holder(mode, monkeypatch):
     assert added == set(product(EPISODES, (BrokerHolder, QuorumHolder)))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("workload", ["tiered", "share", "transactions"])
+def test_no_episode_writes_to_an_internal_topic_or_trims_it(workload):
+    for spec in role_specs("kraft", 3, workload_kind=workload):
+        changes = [one for one in Execution(spec).spec.operations if one.f in ("produce", "delete-records")]
+        assert [one for one in changes if one.topic.startswith("__")] == []
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_a_correct_cluster_passes_them(mode):
