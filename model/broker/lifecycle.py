@@ -10,6 +10,8 @@ A broker registers again if the metadata shows that a late registration of a dea
 Kafka's broker does not (LATE-REGISTRATION). After any other STALE_BROKER_EPOCH only a restart helps, as in Kafka. If
 the first registration does not succeed within initial.broker.registration.timeout.ms, the broker exits and its
 supervisor restarts it. A voter does not exit while it is refused as a duplicate; Kafka's does (COMBINED-LOCKOUT).
+
+Not modelled: a broker that cannot report a failed log directory within log.dir.failure.timeout.ms shuts down.
 """
 
 from collections.abc import Callable
@@ -206,7 +208,10 @@ class BrokerLifecycle:
         return self._config.broker_heartbeat_interval_us
 
     def _next_backoff_us(self) -> int:
-        """Return an exponential backoff, from 100 ms up to half the session timeout."""
+        """Return an exponential backoff, from 100 ms up to half the session timeout.
+
+        Kafka 4.3 always waits broker.heartbeat.interval.ms, so its first retries come later.
+        """
         backoff_us = self._config.controller_channel_retry_backoff_us << min(self._failures, 16)
         self._failures += 1
         return min(backoff_us, self._config.broker_session_timeout_us // 2)

@@ -215,3 +215,9 @@ class LogManager:
         directory = self.directories[index]
         directory.is_offline = False
         directory.logs = {name: None for name in directory.logs if name in self._disk.files}
+
+    def remove(self, index: int) -> None:
+        """Take a failed directory out of log.dirs while the broker is down. Its logs are lost."""
+        directory = self.directories[index]
+        directory.is_destroyed, directory.is_configured = True, False
+        self.repair(index)

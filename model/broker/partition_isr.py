@@ -3,6 +3,10 @@
 At most one ISR change is pending. The maximal ISR already includes a member that is being added, and still includes the
 members that are being removed (KIP-497). So all members have every record below the high watermark, whatever the
 controller decides.
+
+After INELIGIBLE_REPLICA the high watermark is checked at once; Kafka waits for the next fetch or append. A proposal
+that metadata has dropped may still be in flight when the next one is sent. Kafka refuses the new one locally
+(OPERATION_NOT_ATTEMPTED), and proposes it again at a later fetch or lag check.
 """
 
 from fencepost.model.broker.partition_core import LEADER, FollowerState, PartitionCore, PendingIsr

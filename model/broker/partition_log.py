@@ -136,7 +136,11 @@ class PartitionLog(PartitionProducers):
             self.complete_waiting()
 
     def complete_waiting(self) -> None:
-        """Answer every produce that the high watermark has passed."""
+        """Answer every produce that the high watermark has passed.
+
+        Kafka compares min.insync.replicas with the maximal ISR here. So during an expansion it acknowledges a committed
+        write for which the model sends an error that clients retry.
+        """
         done = self.waiting and [entry for entry in self.waiting if self.high_watermark >= entry.required_offset]
         if not done:
             return

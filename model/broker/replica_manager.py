@@ -182,7 +182,11 @@ class ReplicaManager(HostedPartitions, Component):
                 self.stop(topic_id, index)
 
     def take_role(self, topic: str, topic_id: str, index: int, state: PartitionRegistration) -> None:
-        """Become leader or follower as the state says. A state with older epochs is ignored."""
+        """Become leader or follower as the state says. A state with older epochs is ignored.
+
+        A broker in a controlled shutdown fetches until it exits. Kafka's stops when it has left the ISR, which neither
+        can join again.
+        """
         if self.logs.is_offline(f"{topic}-{index}/{topic_id}"):
             return
         self.follower_fetches.note_change(f"{topic}-{index}")

@@ -44,6 +44,7 @@ class Condition(StrEnum):
     UNSYNCED_REPLICAS = "replicated topics without flush.messages=1"
     REPLICATED_OFFSETS = "a replicated __consumer_offsets"
     ELIGIBLE_LEADERS = "eligible leader replicas"
+    ELIGIBLE_LEADERS_ON_JBOD = "eligible leader replicas and several log.dirs"
     CONTROLLERS = "several controllers"
     ONE_CONTROLLER = "a single controller"
     DYNAMIC_QUORUM = "a dynamic quorum"

@@ -22,6 +22,7 @@ AREAS = (
     "zk_controller_flaws",
     "replication",
     "log_cleanup",
+    "log_directories",
     "groups",
     "zookeeper",
     "zk_broker",

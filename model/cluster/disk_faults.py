@@ -66,6 +66,10 @@ class DiskFaults:
         """Return whether a broker keeps running when this log directory fails and another one works."""
         return True
 
+    def runs_without(self, node_id: int, index: int) -> bool:
+        """Return whether a broker can run without one of its working log directories."""
+        return len(self._logs(node_id).online()) > 1 and self.survives_without(index)
+
     def fail_log_directory(self, node_id: int, index: int, is_lost: bool) -> bool:
         """Fail a log directory of a running broker, and return whether the broker keeps running.
 
@@ -73,9 +77,9 @@ class DiskFaults:
         Kafka notices the failure at its next access to the directory, within seconds. This broker notices at once.
         """
         node, logs = self.node(node_id), self._logs(node_id)
-        directory = logs.directories[index]
+        directory, survives = logs.directories[index], self.runs_without(node_id, index)
         directory.is_offline, directory.is_destroyed = True, is_lost
-        if not logs.online() or not self.survives_without(index):
+        if not survives:
             node.kill()
             logs.wipe_destroyed()
         elif node.paused:
@@ -87,6 +91,10 @@ class DiskFaults:
     def repair_log_directory(self, node_id: int, index: int) -> None:
         """Let a failed log directory of a stopped broker work again."""
         self._logs(node_id).repair(index)
+
+    def remove_log_directory(self, node_id: int, index: int) -> None:
+        """Take a failed log directory out of the log.dirs of a stopped broker."""
+        self._logs(node_id).remove(index)
 
     def power_off_in_write(self, node_id: int) -> None:
         """Cut the host's power in the middle of a write. The data before that write survives."""

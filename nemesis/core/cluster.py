@@ -209,6 +209,12 @@ class Cluster(Protocol):
     def repair_log_directory(self, node_id: int, index: int) -> None:
         """Repair a failed log directory of a stopped broker."""
 
+    def runs_without(self, node_id: int, index: int) -> bool:
+        """Return whether a broker can run without one of its working log directories."""
+
+    def remove_log_directory(self, node_id: int, index: int) -> None:
+        """Take a failed log directory of a stopped broker out of its `log.dirs`."""
+
     def power_off_in_write(self, node_id: int) -> None:
         """Cut the host's power in the middle of a write. Earlier writes survive."""
 

@@ -125,6 +125,7 @@ class Fault:
     beyond: bool = False
     directory: int | None = None
     wiped: bool | None = None
+    removed: bool | None = None
     at: InitVar[str | None] = None
     duration: InitVar[str | None] = None
     delay: InitVar[str | None] = None

@@ -24,6 +24,7 @@ class LogDirectoryFailure(Kind):
 
     The replicas in that directory go offline, and the broker keeps serving the others. The broker stops if that was its
     last directory or the one with the KRaft metadata log, and always in a migration. With `wiped` the data is lost.
+    With `removed` it is lost too, and the broker restarts without that directory in `log.dirs`.
     `--faults all` includes this kind for brokers with several `log.dirs`.
 
     Stands for: one disk of several fails (JBOD; KIP-112, KIP-858).
@@ -32,7 +33,7 @@ class LogDirectoryFailure(Kind):
     name = "log-directory-failure"
     example = "log-directory-failure broker 1 for 5s"
     plane = "disk"
-    may = ("directory", "partition", "wiped")
+    may = ("directory", "partition", "wiped", "removed")
     default_target: ClassVar[Mapping[str, Any]] = {"role": "broker"}
     only_if_named = True
     heal_rank = 1
@@ -62,7 +63,7 @@ class LogDirectoryFailure(Kind):
             return
         injection.record([node], directory=index, partitions=cluster.log_directories(node)[index])
         injection.remaining = [index]
-        if not cluster.fail_log_directory(node, index, bool(fault.wiped)):
+        if not cluster.fail_log_directory(node, index, bool(fault.wiped or fault.removed)):
             injection.state = _HALTED
             injection.hold(DOWN, node)
             injection.hold(FAILING, node)
@@ -85,7 +86,9 @@ class LogDirectoryFailure(Kind):
         ]
         if not fitting:
             return SkipReason.of("{node} has no such log directory that works", node)
-        danger = injection.why_not_destroy(None) if fault.wiped else None
+        if fault.removed and not (fitting := [index for index in fitting if cluster.runs_without(node, index)]):
+            return SkipReason.of("{node} cannot run without that log directory", node)
+        danger = injection.why_not_destroy(None) if fault.wiped or fault.removed else None
         return danger or int(injection.rng.choice(fitting))
 
     @staticmethod
@@ -95,13 +98,16 @@ class LogDirectoryFailure(Kind):
         injection.cluster.shut_down(injection.target)
 
     def undo(self, injection: Injection) -> None:
-        """Repair the directory while the broker is down, then start the broker."""
+        """Repair or remove the directory while the broker is down, then start the broker."""
         cluster, node = injection.cluster, injection.target
         if injection.state == _RUNS:
             injection.hold(DOWN, node)
         if cluster.is_running(node):
             cluster.kill(node)
-        cluster.repair_log_directory(node, injection.remaining[0])
+        if injection.fault.removed:
+            cluster.remove_log_directory(node, injection.remaining[0])
+        else:
+            cluster.repair_log_directory(node, injection.remaining[0])
         if injection.state == _HALTED:
             repair(injection)
         start_again(injection, node)

@@ -7,6 +7,7 @@ from orders_runs import ORDERS, at, create, fault, orders_spec, writes
 
 from fencepost import run
 from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories import vocabulary as ev
 from fencepost.model.broker.partition import Partition
 
@@ -114,3 +115,33 @@ def test_a_catastrophic_fault_explains_an_unreadable_log():
     result = damaged_run(beyond=True)
     assert events(result, ev.LogOpened, 1)[-1].corrupt_offset is not None
     assert result.verdict == "valid"
+
+
+def test_a_start_that_reaches_no_controller_keeps_the_clean_shutdown():
+    """Broker 3 is the only eligible replica that has the records."""
+    faults = [
+        fault("shutdown", 1000, node=2, duration="5s"),
+        fault("shutdown", 2500, node=3, duration="500ms"),
+        fault("isolate", 2900, node=3, duration="1500ms"),
+        fault("power-loss", 3000, duration="2500ms"),
+    ]
+    properties = {"eligible.leader.replicas.enable": "true", "initial.broker.registration.timeout.ms": "1000"}
+    result = run(replace(orders_spec([create(), writes(1800)], faults, properties), excuses=False))
+    assert [event.how for event in result.events if isinstance(event, ev.NodeStopped) and event.node == 3][1:]
+    assert result.verdict == "valid"
+    assert events(result, ev.LeaderStart, 3)[0].end_offset == 10
+
+
+def test_an_inherited_log_start_beyond_the_end_is_a_violation():
+    reproduction = bug_reproduction("INHERITED-LOG-START").run
+    workload = [operation for operation in reproduction.workload if not 5_600_000 < operation["at_us"] < 7_000_000]
+    result = run(replace(reproduction, workload=workload))
+    assert events(result, ev.LogOpened, 3)[-1].end_offset == 6
+    assert "OnlyExpiredPrefixDeleted" in broken(result)
+
+
+@pytest.mark.parametrize(("directory", "verdict"), [(0, "unknown"), (1, "valid")])
+def test_only_a_directory_without_the_metadata_log_can_be_removed(directory, verdict):
+    removal = fault("log-directory-failure", 2000, directory=directory, removed=True)
+    result = run(orders_spec([create(), writes()], [removal], {"fencepost.log.directories": "2"}))
+    assert result.verdict == verdict

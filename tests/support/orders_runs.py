@@ -38,8 +38,8 @@ def orders_spec(
         "mode": mode,
         "duration": "6s",
         "shape": {"brokers": 3, "clients": 1},
+        "properties": properties or {},
         "faults": list(faults),
         "workload": [*workload, writes(8000, times=1), at(8500, "final-read", **ORDERS)],
     }
-    spec = reproduction_from_data(data, "KAFKA-1211", "the test").run
-    return replace(spec, bugs=(), properties={**spec.properties, **(properties or {})})
+    return replace(reproduction_from_data(data, "KAFKA-1211", "the test").run, bugs=())

@@ -36,6 +36,10 @@ def _has_elr(subject: AdviceSubject) -> bool:
     return config_of(subject.spec).kafka.eligible_leader_replicas_enable
 
 
+def _has_elr_on_jbod(subject: AdviceSubject) -> bool:
+    return _has_elr(subject) and config_of(subject.spec).kafka.log_directories > 1
+
+
 def _has_dynamic_quorum(subject: AdviceSubject) -> bool:
     return config_of(subject.spec).kafka.quorum_dynamic and subject.spec.shape.controllers > 1
 
@@ -84,6 +88,7 @@ _MEETS: dict[Condition, Callable[[AdviceSubject], bool]] = {
     Condition.UNSYNCED_REPLICAS: _is_replicated_without_fsync,
     Condition.REPLICATED_OFFSETS: _has_replicated_offsets,
     Condition.ELIGIBLE_LEADERS: _has_elr,
+    Condition.ELIGIBLE_LEADERS_ON_JBOD: _has_elr_on_jbod,
     Condition.CONTROLLERS: _has_several_controllers,
     Condition.ONE_CONTROLLER: lambda subject: not _has_several_controllers(subject),
     Condition.DYNAMIC_QUORUM: _has_dynamic_quorum,

@@ -402,4 +402,4 @@ class RealCluster:
 
     power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
     logs_on = corrupt_record = undo_lasting_damage = _refused
-    log_directories = fail_log_directory = repair_log_directory = _refused
+    log_directories = fail_log_directory = repair_log_directory = runs_without = remove_log_directory = _refused

@@ -72,7 +72,10 @@ class BatchFile(LogFile[RecordBatch]):
             self._note_truncation(self.end_offset)
 
     def delete_before(self, start_offset: int) -> None:
-        """Drop every batch that lies wholly below `start_offset`. The segments stay on the disk."""
+        """Drop every batch that lies wholly below `start_offset`. The segments stay on the disk.
+
+        A corrupt batch among them counts as intact from then on. Kafka's recovery would still truncate the log there.
+        """
         count = self.index_of(start_offset)
         self.deleted += self.entries[:count]
         del self.entries[:count]
@@ -80,6 +83,7 @@ class BatchFile(LogFile[RecordBatch]):
         self._older_starts += self.segment_starts[:passed]
         del self.segment_starts[:passed]
         self._note_start(start_offset)
+        self.recovery_point = max(self.recovery_point, start_offset)  # UnifiedLog.updateLogStartOffset
         # What lies below the start counts as durable, and no batch is durable only in part.
         if self.entries and self.entries[0].base_offset < start_offset:
             self.synced_end_offset = max(self.synced_end_offset, self.entries[0].end_offset)

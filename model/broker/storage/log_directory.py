@@ -76,7 +76,8 @@ class LogDirectory:
         points, starts = self.recovery_points.durable_value, self.log_starts.durable_value
         for _, partition, file in self.files(disk):
             file.load(starts.get(partition, 0))
-            file.recovery_point = file.end_offset if was_clean else min(points.get(partition, 0), file.end_offset)
+            point = file.end_offset if was_clean else points.get(partition, 0)
+            file.recovery_point = max(file.start_offset, min(point, file.end_offset))
 
     # --- checkpoints ----------------------------------------------------------------------------------------------
 

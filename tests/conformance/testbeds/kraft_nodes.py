@@ -94,9 +94,13 @@ class KRaftNodes:
         for folder in folders:
             format_storage(self._version, node, folder)
             shutil.rmtree(folder / "__cluster_metadata-0", ignore_errors=True)
+        self.set_directories(node, folders)
+        return folders
+
+    def set_directories(self, node: int, folders: list[Path]) -> None:
+        """Replace the log.dirs of a stopped node. Its metadata log stays where it is."""
         with self._settings(node).open("a") as settings:
             settings.write(f"metadata.log.dir={self.data(node)}\nlog.dirs={','.join(map(str, folders))}\n")
-        return folders
 
     def _write_settings(self, node: int) -> None:
         listeners, roles = [], []

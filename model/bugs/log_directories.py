@@ -1,0 +1,74 @@
+"""Flaws of a broker's checkpoints and clean-shutdown files (`fencepost.model.broker.log_manager`)."""
+
+from fencepost.model.broker.log_manager import LogManager
+from fencepost.model.broker.storage.log_directory import CleanShutdown, LogDirectory
+from fencepost.model.bugs.affected import Affected, Condition
+from fencepost.model.bugs.registry import KnownBug
+
+
+class KeepsEntriesOfStrays(LogManager):
+    """The checkpoints keep the entries of stray logs, under names that new logs can get."""
+
+    def forget_strays(self, directory: LogDirectory) -> None:
+        return
+
+
+class TrustsRemainingDirectories(LogManager):
+    """A shutdown counts as clean if the directories that are still in log.dirs say so."""
+
+    def has_all_directories(self, clean_shutdown: CleanShutdown) -> bool:
+        return True
+
+
+class CheckpointsUnloadedLogs(LogManager):
+    """A shutdown writes the checkpoints even if no log was loaded."""
+
+    def close_unloaded(self, directory: LogDirectory) -> None:
+        directory.recovery_points.store({})
+        directory.log_starts.store({})
+
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "INHERITED-LOG-START",
+        "kraft",
+        "A re-created topic gets the log start offset of the deleted one. A broker that was down meanwhile removes the "
+        "old log as stray, but keeps its entry in the checkpoint. If it crashes before its first checkpoint, the new "
+        "log is loaded with that entry. Once it leads, its followers delete those records too.",
+        "LogManager.loadLog in 4.3.0; no JIRA found",
+        ("OnlyExpiredPrefixDeleted",),
+        (KeepsEntriesOfStrays,),
+        releases=Affected(first="3.7", seen=("4.4.0",), read=("4.3.0",)),
+        harm="a re-created topic loses its first acknowledged records",
+        workaround="re-create a topic only while all its brokers run, or use another name",
+    ),
+    KnownBug(
+        "DROPPED-DIRECTORY",
+        "kraft",
+        "A broker stays eligible to lead after its failed directory was taken out of log.dirs. Its other directories "
+        "have clean-shutdown files, so its restart counts as clean. It is elected with an empty log, and the intact "
+        "replicas truncate theirs.",
+        "LogManager.shutdown and readBrokerEpochFromCleanShutdownFiles in 4.3.0; no JIRA found",
+        ("LeaderCompleteness", "NoAckedRecordLost"),
+        (TrustsRemainingDirectories,),
+        also=("LeaderCandidateCompleteness", "UncleanReplicaExcluded"),
+        kafka_config=(("eligible.leader.replicas.enable", "true"), ("fencepost.log.directories", "2")),
+        faults=("log-directory-failure",),
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        condition=Condition.ELIGIBLE_LEADERS_ON_JBOD,
+        harm="a broker that has lost a disk is elected, and the partition loses all its records",
+        workaround="replace the disk, or delete the files .kafka_cleanshutdown before that restart",
+    ),
+    KnownBug(
+        "ERASED-CHECKPOINTS",
+        "kraft",
+        "A start that reaches no controller erases the broker's checkpoints. Its shutdown writes them before any log "
+        "was loaded. Records that DeleteRecords has deleted return, unless their segments are gone.",
+        "LogManager.shutdown in 4.3.0; no JIRA found",
+        ("DeletedRecordsStayDeleted",),
+        (CheckpointsUnloadedLogs,),
+        releases=Affected(first="2.8", seen=("4.4.0",), read=("4.3.0",)),
+        harm="deleted records return after a failed start",
+        workaround="start the controllers first, or repeat DeleteRecords",
+    ),
+)
