@@ -45,8 +45,8 @@ class FailoverSweep(SystemUnderTest):
             plain = [one for one in FAILOVERS[spec.mode] if isinstance(one, Failover)]
             self.left_out = {one.name: why for one in plain if (why := one.obstacle(spec))}
             self.failovers = [trace_failover(one, spec) for one in plain if not one.obstacle(spec)]
-            for one in FAILOVERS[spec.mode] if allows_episodes(spec) else ():
-                if isinstance(one, RoleFailover):
+            for one in FAILOVERS[spec.mode]:
+                if isinstance(one, RoleFailover) and allows_episodes(spec):
                     self.failovers.append(trace_episode(one, spec, self.failovers))
         self.cases = sweep_cases(self.failovers, self._kinds, spec.seed)
 
