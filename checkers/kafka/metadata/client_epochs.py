@@ -50,6 +50,8 @@ class ClientEpochs(BaseChecker):
         self._groups: dict[int, dict[tuple[str, int], _Epochs]] = defaultdict(dict)
         #: by node: the producer epochs that it has given out as a transaction coordinator
         self._given: dict[int, _Epochs] = defaultdict(dict)
+        #: by transactional id: its producer ids. It gets another whenever its epochs are used up.
+        self._producer_ids: dict[str, list[int]] = defaultdict(list)
         #: (a sender's producer id and epoch, the epoch that it got in their place)
         self._successions: set[tuple[int, int, int]] = set()
 
@@ -93,8 +95,11 @@ class ClientEpochs(BaseChecker):
 
     @handles()
     def _on_transaction_state(self, event: ev.TxnStateWritten) -> None:
+        if event.producer_id not in (producer_ids := self._producer_ids[event.key]):
+            producer_ids.append(event.producer_id)
         if event.why == "expired":  # Any of its producers may now start over, with a new producer id (KIP-360).
-            self._given[event.node].pop(_of_producer(EpochKind.PRODUCER, event.producer_id), None)
+            for producer in producer_ids:
+                self._given[event.node].pop(_of_producer(EpochKind.PRODUCER, producer), None)
         request = self.state.exchanges.handled_at(ev.TxnRequest, event)
         if request is None or event.why not in ("add", "end", "bump"):
             return

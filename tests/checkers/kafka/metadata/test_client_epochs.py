@@ -60,3 +60,21 @@ def test_a_transaction_coordinator_obeys_no_older_producer_epoch_than_it_has_giv
     history.observe("txn-state-written", 1, "t", written, producer_id=7, producer_epoch=3, coordinator_epoch=2)
     history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us)
     assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
+@pytest.mark.parametrize(("expired", "rules"), [("t", []), ("another", STALE)])
+def test_an_expiry_frees_also_the_earlier_producer_ids_of_its_transactional_id(expired, rules):
+    def write(key, why, producer_id):
+        value = {"state": "Empty", "why": why, "partitions": [], "partition": KEY, "record_offset": 0}
+        epochs = {"producer_id": producer_id, "producer_epoch": 0, "coordinator_epoch": 2}
+        history.observe("txn-state-written", 1, key, value, **epochs)
+
+    history = PartitionHistory()
+    history.observe("txn-request", 1, "t", {"request": 1, "api": "init", "producer": [-1, -1]})
+    write("t", "init", 7)
+    history.observe("txn-response", 1, "t", {"request": 1, "producer": [7, 3]})
+    write(expired, "expired", 8)
+    history.observe("txn-request", 1, "t", {"request": 2, "api": "init", "producer": [7, 1]})
+    write("t", "bump", 9)
+    history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us)
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
