@@ -263,9 +263,10 @@ class TransactionProgress(AfterFaults):
         """Report a final read that stopped before the high watermark, unless a transaction may still be open there."""
         history, read = self.state.transactions, final.call
         writers = [each for each in history.all if partition in each.partitions]
-        # Who wrote the record at which the read stopped? If nobody is known to, any unacknowledged send may have.
-        owners = _senders(writers, partition, final.held_at)
-        candidates = owners or _senders(writers, partition, (None,))
+        # Who wrote the record at which the read stopped? Unless that is certain, any unacknowledged send may have.
+        owners = candidates = _senders(writers, partition, final.held_at)
+        if not owners or len(final.held_at) > 1:
+            candidates = owners + [each for each in _senders(writers, partition, (None,)) if each not in owners]
         is_too_early = any(self._may_be_open(candidate, final) for candidate in candidates)
         is_held = not owners and any(self._may_hold(each, partition, final) for each in history.open)
         if is_too_early or is_held or read.invocation.index < heal.index:

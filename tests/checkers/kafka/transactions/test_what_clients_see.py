@@ -237,6 +237,15 @@ def test_an_expired_transaction_holds_reads_at_the_log_start_offset(history, sta
     assert broken_rules(REAL, history.events, TransactionProgress) == broken
 
 
+@pytest.mark.parametrize(("start", "broken"), [(4, []), (3, ["NoHangingTransaction"])])
+def test_an_unacknowledged_send_may_hold_reads_at_the_log_start_offset(history, start, broken):
+    history.txn("ok", ("a-0", "x", 4))
+    history.txn("fail", ("a-0", "y", None), end=None)
+    history.heal()
+    history.final_read("a-0", {}, stable=4, start=start)
+    assert broken_rules(REAL, history.events, TransactionProgress) == broken
+
+
 @pytest.mark.parametrize(("stable", "broken"), [(4, ["NoHangingTransaction"]), (5, [])])
 def test_an_open_transaction_does_not_explain_that_another_one_hangs(history, stable, broken):
     history.txn("ok", ("a-0", "x", 4))
