@@ -5,6 +5,7 @@ from collections.abc import Sequence
 
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.workload import Op
+from fencepost.nemesis.core.events import SYNCED
 from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators import groups
@@ -25,6 +26,7 @@ class Holder(ABC):
     target, fellows: the node, and the other nodes with its logs. Both are known after `choose`.
     peers: their type, as in a fault's field `others`.
     slowdowns: the kinds of fault that slow its background work.
+    copies_at: the failpoint at which it has copied a part of a leader's log.
     restart_us: after a crash, it can join again after this time.
     return_us: after its start, it has probably caught up after this time.
     """
@@ -33,6 +35,7 @@ class Holder(ABC):
     fellows: Target
     peers: str
     slowdowns: Sequence[str]
+    copies_at: str
     restart_us: int
     return_us: int
 
@@ -93,7 +96,7 @@ class BrokerHolder(Holder):
         self._as_follower = [second, first, *others]
         self._is_controller = timing.side == "zk" and opening.rng.chance(1, 2)
         self.target, self.fellows = node(first), {**node(second), "and": [node(other) for other in others]}
-        self.peers = "brokers"
+        self.peers, self.copies_at = "brokers", "broker.follower-appended"
         self.slowdowns = (*_SLOWDOWNS, *["slow-controller"] * 2 * self._is_controller)
         self.restart_us, self.return_us = timing.session_timeout_us, timing.session_timeout_us // 2 + opening.beat_us
 
@@ -161,7 +164,7 @@ class QuorumHolder(Holder):
         super().__init__(opening, clients, replicas)
         self._group = group = groups.quorum(opening.timing, "")
         self._changes_voters, self._mark = changes_voters, ""
-        self.peers = group.peers
+        self.peers, self.copies_at = group.peers, f"{SYNCED}log"
         self.slowdowns = (*_SLOWDOWNS, *["slow-controller"] * 2 * (opening.timing.side == "kraft"))
         self.restart_us, self.return_us = log_uniform(opening.rng, _MARK_US, opening.beat_us), 3 * opening.beat_us
 

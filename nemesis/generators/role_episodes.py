@@ -10,7 +10,7 @@ from itertools import cycle
 from typing import NamedTuple, Protocol
 
 from fencepost.nemesis.core.fault_timing import log_uniform
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators.holders import BrokerHolder, Holder, QuorumHolder, Scripts
 from fencepost.nemesis.generators.themes.opening import UNTIL_ENDED_US, Opening
@@ -85,13 +85,14 @@ def second_crash(opening: Opening, holder: Holder, changes: Changes) -> None:
     rng = opening.rng
     _prepare(opening, holder, changes.beginnings(), leads=rng.chance(1, 2))
     opening.end(_leave(opening, holder, rng.weighted(_STOPS), changes))
-    starting_us = log_uniform(rng, _MILLISECOND_US, holder.return_us)
-    for up_us in (*[starting_us] * rng.chance(1, 3), holder.return_us + rng.below(opening.beat_us)):
-        opening.wait(0, up_us)
-        crash = opening.inject(Fault(rng.weighted(_CRASHES), UNTIL_ENDED_US, target=holder.target))
+    if rng.chance(1, 3):
+        opening.wait(0, log_uniform(rng, _MILLISECOND_US, holder.return_us))
+        opening.inject(Fault(rng.weighted(_CRASHES), holder.restart_us, target=holder.target))
         opening.wait(0, holder.restart_us)
-        opening.end(crash)
-    opening.wait(0, holder.return_us)
+    # A start takes very different times, so this crash waits until the node copies a log.
+    copying = Trigger(holder.copies_at, delay_us=log_uniform(rng, _MILLISECOND_US, opening.beat_us), on=holder.target)
+    opening.inject(Fault(rng.weighted(_CRASHES), holder.restart_us, target=holder.target), copying)
+    opening.wait(1, holder.restart_us + 2 * holder.return_us)
     holder.take_role()
 
 
