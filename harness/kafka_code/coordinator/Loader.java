@@ -56,7 +56,7 @@ final class Loader {
     }
 
     /** Gives the first load one read. position: the offset after it. */
-    void replay(JsonNode records, long position, long highWatermark, boolean isLast) throws IOException {
+    void replay(JsonNode records, long position, long highWatermark, boolean isLast) throws Exception {
         Load load = loads.getFirst();
         long offset = position;
         try {
@@ -73,7 +73,7 @@ final class Loader {
         }
         if (isLast) {
             host.tell("load-ended");
-            loads.remove().done.complete(null);
+            loads.remove().done.complete(Releases.construct(CoordinatorLoader.LoadSummary.class, 0L, 0L, 0L, 0L, 0L));
         }
     }
 
