@@ -110,6 +110,13 @@ class UpgradeKeepsAssignment(ConsumerGroups):
         return True
 
 
+class SessionOnlyAfterWrite(ConsumerGroups):
+    """A classic member's timers start only if the write of its join succeeds."""
+
+    def times_unanswered_member(self) -> bool:
+        return False
+
+
 class UpgradeNeedsProtocol(ConsumerGroups):
     """An upgrade reads the name of the classic group's protocol, which only a generation with members has."""
 
@@ -346,9 +353,10 @@ BUGS: tuple[KnownBug, ...] = (
         (UpgradeKeepsAssignment,),
         consumer_properties=_NEW,
         releases=Affected(
-            first="4.0",
+            first="4.1",
             seen=("4.4.0",),
-            note="4.4.0 keeps an incomplete assignment at such an upgrade; this trigger was not run on it.",
+            note="4.4.0 keeps an incomplete assignment at such an upgrade. This trigger was run only on the classes: "
+            "those of 4.1.1 to 4.4.0 have the flaw, and those of 4.0.0 compute a new target.",
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
@@ -366,6 +374,25 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",
+    ),
+    KnownBug(
+        "JOIN-WITHOUT-SESSION",
+        "kraft",
+        "A classic member whose join times out stays in a KIP-848 group without a session. If it does not return with "
+        "that id, its partitions have no consumer until the coordinator next loads the group.",
+        "GroupMetadataManager.classicGroupJoinToConsumerGroup in 4.3.0; Jira was not searched",
+        (_CONVERGES,),
+        (SessionOnlyAfterWrite,),
+        consumer_properties=_NEW,
+        releases=Affected(
+            first="4.0",
+            read=("4.3.0",),
+            note="The classes of 4.0.0 to 4.4.0 show it. A client that first gets its id with MEMBER_ID_REQUIRED joins "
+            "again with that id, so it must also stop.",
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="partitions have no consumer after a classic member's join has timed out",
+        workaround="move the leader of the group's partition of __consumer_offsets",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",

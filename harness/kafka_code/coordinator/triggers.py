@@ -28,6 +28,7 @@ def coordinator_triggers(events: Sequence[Event], release: str) -> Iterable[Act]
         _timeouts_after_leaving,
         _early_upgrades,
         _conversions,
+        _failed_joins,
         _late_heartbeats,
         _late_commits,
         _deposed_coordinators,
@@ -153,6 +154,21 @@ def _loads_after_downgrade(history: _History, downgrade: ev.ConsumerGroupChanged
         loaded = loaded_groups(report).get(group)
         if loaded is not None and loaded.generation == epoch:
             yield history.until_new_assignment(report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
+
+
+def _failed_joins(history: _History) -> Iterator[Act]:
+    """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        if change.why != "join" or history.member(change, change.member) is not None:
+            continue
+        node, group = change.node, change.key
+        join = history.last(change.index, ev.GroupRequest, node=node, key=group)
+        responses = history.later(change.index, ev.GroupResponse, node=node, key=group)
+        response = next((one for one in responses if join and one.request == join.request), None)
+        if response is not None and response.error is not None:
+            later = history.later(response.index, ev.ConsumerGroupChanged, node=node, key=group)
+            ends = (one.time_us for one in later if one.why == "load" or change.member not in one.members)
+            yield Act(response.time_us, "JOIN-WITHOUT-SESSION", group, next(ends, None))
 
 
 def _late_heartbeats(history: _History) -> Iterator[Act]:

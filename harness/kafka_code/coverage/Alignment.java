@@ -124,8 +124,7 @@ final class Alignment {
         boolean hasSameSignature = own.body.method.desc.equals(other.body.method.desc)
             && own.variables.parameters.size() == other.variables.parameters.size();
         for (int index = 0; index < own.variables.parameters.size(); index++) {
-            String name = own.variables.parameterNames.get(index);
-            int otherIndex = hasSameSignature ? index : name == null ? -1 : other.variables.parameterNames.indexOf(name);
+            int otherIndex = hasSameSignature ? index : formerParameter(index);
             if (otherIndex >= 0) same.put(own.variables.parameters.get(index), other.variables.parameters.get(otherIndex));
         }
         for (int at = 0; at < own.body.size(); at++) {
@@ -135,6 +134,14 @@ final class Alignment {
         }
         for (int at = 0; at < own.body.size(); at++)
             if (own.partners[at] >= 0 && same.get(own.variables.at(at)) != other.variables.at(own.partners[at])) mark(at);
+    }
+
+    /** Finds a parameter of a changed signature by its name. Without names, it must be the only one of its type. */
+    private int formerParameter(int index) {
+        String name = own.variables.parameterNames.get(index);
+        if (name != null) return other.variables.parameterNames.indexOf(name);
+        var type = own.variables.parameterTypes.get(index);
+        return own.variables.onlyParameterOf(type) < 0 ? -1 : other.variables.onlyParameterOf(type);
     }
 
     private void compareTargets() {

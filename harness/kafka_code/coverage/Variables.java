@@ -13,6 +13,7 @@ final class Variables {
     final List<Object> parameters = new ArrayList<>();
     /** Their names, or null if the class was compiled without them. */
     final List<String> parameterNames = new ArrayList<>();
+    final List<Type> parameterTypes = new ArrayList<>();
     private final Body body;
     private final Frame<SourceValue>[] frames;
     private final Map<Object, Object> joined = new HashMap<>();
@@ -25,6 +26,7 @@ final class Variables {
                 var write = new InsnNode(NOP);
                 parameters.add(write);
                 parameterNames.add(parameterName(slot));
+                parameterTypes.add(type);
                 return new SourceValue(type.getSize(), write);
             }
         };
@@ -40,6 +42,11 @@ final class Variables {
                 if (root(write) != root(node)) joined.put(root(node), root(write));
         }
         parameters.replaceAll(this::root);
+    }
+
+    /** Returns the index of the only parameter of this type, or -1. */
+    int onlyParameterOf(Type type) {
+        return Collections.frequency(parameterTypes, type) == 1 ? parameterTypes.indexOf(type) : -1;
     }
 
     /** Returns -1 if the instruction uses no variable. */

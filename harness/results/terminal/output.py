@@ -232,7 +232,8 @@ def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> 
     """Add whether the model had the known flaws of its Kafka release, or their fixes."""
     if cluster.model is not None:
         # A failure of the repaired model does not depend on the flaws, so the row matters little then.
-        is_aside = verdict == "invalid" and not cluster.model.is_as_released and cluster.model.controller is None
+        has_classes = any((cluster.model.controller, cluster.model.coordinator, cluster.model.raft))
+        is_aside = verdict == "invalid" and not cluster.model.is_as_released and not has_classes
         with screen.verbose_if(is_aside and not cluster.is_own):
             screen.listed("model", [cluster.model.words()])
 

@@ -62,7 +62,7 @@ class ReleaseModel:
             return (
                 f"the classes of {build} are the {part_words(part for part in builds if builds[part])}; "
                 f"the rest is simulated, {'as released' if self.is_as_released else 'repaired'}"
-            )
+            ) + ("; generated workloads leave out share groups" if self.coordinator else "")
         if self.controller is not None:
             return (
                 f"the classes of {self.controller} decide on brokers, partitions, topics and settings; the rest of the "

@@ -1,10 +1,16 @@
 """A trigger explains only the violations that follow it on its object."""
 
+from types import SimpleNamespace
+
 import pytest
 
+from fencepost.harness.checked_run.questions import triggered_flaws as question
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.results.runs.trial import Trial
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories.header import Header
 
 FLAW, RULE = "STATIC-SELF-FENCE", "NoSpuriousMemberFencing"
 TRIGGER = Act(100, FLAW, "billing", until_us=200)
@@ -38,3 +44,21 @@ def test_a_known_harm_brings_other_violations_of_its_group_with_it():
     others = [violation(160, group, "GroupResponseIsTrue") for group in ("billing", "audit")]
     explained = explained_by([TRIGGER], [violation(150), *others], [])
     assert list(explained) == [(RULE, "billing"), ("GroupResponseIsTrue", "billing")]
+
+
+@pytest.mark.parametrize(
+    ("differences", "of_last_timing", "found"),
+    [
+        (0, {}, (FLAW,)),
+        (1, {}, None),
+        (1, {(RULE, "billing"): (FLAW,)}, (FLAW,)),
+        (1, {(RULE, "billing"): ("KAFKA-19233",)}, None),
+        (1, {("AtMostOnceOwner", "billing"): (FLAW,)}, None),
+    ],
+)
+def test_with_a_patch_the_baseline_must_fail_in_the_same_way(monkeypatch, differences, of_last_timing, found):
+    monkeypatch.setattr(question, "triggered_flaws", lambda *_: {(RULE, "billing"): (FLAW,)})
+    header, execution = Header(different_decisions=differences), SimpleNamespace(recorder=SimpleNamespace(events=[]))
+    run = SimpleNamespace(spec=RunSpec(1), results=[], header=header, execution=execution)
+    trials = SimpleNamespace(of=lambda spec: Trial(spec, triggered=of_last_timing if spec.seed == 4 else {}))
+    assert question.ask_about_triggers(run, trials) == {(RULE, "billing"): found}

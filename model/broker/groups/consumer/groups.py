@@ -83,6 +83,7 @@ class ConsumerGroups(ConsumerHeartbeats):
     def _join(self, change: GroupChange, member_id: str, request: JoinGroupRequest, reply: Reply) -> None:
         shard, group = change.shard, change.group
         holder = group.static_members.get(request.instance_id or "", member_id)
+        is_new = member_id not in group.members
         was_classic = holder == member_id or group.members[holder].classic is not None
         if holder != member_id:
             self.replace_static_member(change, holder, member_id)
@@ -109,7 +110,7 @@ class ConsumerGroups(ConsumerHeartbeats):
         response = JoinGroupResponse(
             None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0]
         )
-        write.then(self._answer_join, shard, group.group_id, response, write, reply)
+        write.then(self._answer_join, shard, group, response, write, self._node.now_us if is_new else None, reply)
 
     def _downgrade_with(self, change: GroupChange, member_id: str, member: MemberMetadata) -> tuple[int, Write]:
         """Downgrade the group, whose last member of the consumer protocol this one replaces. Return its generation."""
@@ -131,17 +132,27 @@ class ConsumerGroups(ConsumerHeartbeats):
         """
         return has_changed or group.state != "Stable"
 
+    def times_unanswered_member(self) -> bool:
+        """Return whether a new classic member has a session if its join's write fails. In Kafka it has none."""
+        return True
+
     def _answer_join(
         self,
         error: str | None,
         shard: GroupPartition,
-        group_id: str,
+        group: ConsumerGroup,
         response: JoinGroupResponse,
         write: Write,
+        added_us: int | None,
         reply: Reply,
     ) -> None:
+        """Answer when the write has ended. added_us: when this join added its member, if that was new."""
+        session = group.sessions.get(response.member_id)
         if error is None:
-            self._witness.epoch_sent(shard, group_id, response.member_id, response.generation, write.end_offset)
+            self._witness.epoch_sent(shard, group.group_id, response.member_id, response.generation, write.end_offset)
+        elif session is not None and session.heard_us == added_us and not self.times_unanswered_member():
+            session.end()
+            session.timer = session.rebalance_timer = None
         reply.send(response if error is None else JoinGroupResponse(error))
 
     # --- SyncGroup, Heartbeat and LeaveGroup ----------------------------------------------------------------------

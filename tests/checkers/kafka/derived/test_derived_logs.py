@@ -115,6 +115,30 @@ def test_a_coordinator_has_the_last_record_of_each_key(what: str, rows: dict[str
     assert broken(offsets_log(), what=what, offset=7, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
 
 
+@pytest.mark.parametrize(("record", "is_wrong"), [("n=g0[]", False), ("n=g1[]", True)])
+def test_a_group_before_its_first_generation_need_not_be_reported(record: str, is_wrong: bool) -> None:
+    history = offsets_log()
+    history.writes(1, 0, record)
+    assert broken(history, what="loaded groups", offset=7, rows=LOADED) == ["GroupStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize(("node", "restored", "is_wrong"), [(1, "m0", False), (1, "m9", True), (2, "m0", True)])
+def test_memory_differs_from_the_log_by_an_undone_replacement(node: int, restored: str, is_wrong: bool) -> None:
+    history = offsets_log()
+    value = {"member": "m1", "instance": "i", "why": "undone", "restored": restored}
+    history.observe("group-member-removed", node, "g", value, generation=2, coordinator_epoch=0)
+    rows = {**OFFSETS, "group/g": [2, ["m0"]]}
+    assert broken(history, what="groups", offset=7, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize(("stored", "epoch", "is_wrong"), [((), "e1", False), ((), "e2", True), (["e2"], "e1", True)])
+def test_only_a_default_row_needs_no_record(stored: list[str], epoch: str, is_wrong: bool) -> None:
+    history = PartitionHistory()
+    history.writes(1, 0, "g#group=e2", *(f"g#target-epoch={one}" for one in stored))
+    rows = {"g#group": "e2", "g#target-epoch": epoch}
+    assert broken(history, what="consumer groups", rows=rows) == ["ReplayEqualsMemory"] * is_wrong
+
+
 def test_the_message_names_the_row() -> None:
     history = offsets_log()
     broken(history, what="groups", offset=7, rows={**OFFSETS, "latest offset/g/a-1": "6(m2)"})

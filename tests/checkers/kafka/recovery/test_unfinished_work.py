@@ -122,6 +122,19 @@ def test_an_unanswered_request(outside: tuple[int, ...], after_heal_us: int, rul
     assert violated(history) == rules
 
 
+@pytest.mark.parametrize(
+    ("member", "why", "rules"),
+    [("a", "left", []), ("b", "left", ["RequestAnswered"]), ("a", "session-timeout", ["RequestAnswered"])],
+)
+def test_only_the_sync_of_a_member_that_left_needs_no_answer(member: str, why: str, rules: list[str]) -> None:
+    history = healed()
+    history.observe("group-request", 1, "g", {"request": 1, "api": "sync", "member": "a", "instance": None})
+    removal = {"member": member, "instance": None, "why": why}
+    history.observe("group-member-removed", 1, "g", removal, generation=1, coordinator_epoch=0)
+    history.observe("request-unanswered", 1, None, {"request": "SyncGroupRequest", "from": 1001, "timed_out_us": 0})
+    assert violated(history) == rules
+
+
 @pytest.mark.parametrize("between", [None, "txn-coordinator-unloaded", "node-stopped"])
 def test_transactions_are_unloaded_before_they_are_loaded_again(between: str | None) -> None:
     history = healed()

@@ -1,0 +1,127 @@
+"""What Kafka's coordinator does, and the model's does not: batches, undone writes and groups that expire."""
+
+import pytest
+from checked_history import broken_rules
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.clients.offsets import ClientOffsets
+from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
+from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
+from fencepost.checkers.kafka.groups.sessions import Sessions
+from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
+from fencepost.checkers.kafka.offsets.generations import Generations
+
+STALE, IN_USE = "CommittedOffsetNeverOverwrittenByStaleGeneration", "OffsetInUseNeverExpires"
+HOME = "__consumer_offsets-0"
+PLACE = {"partition": HOME, "record_offset": 0}
+MEMBER = {"epoch": 2, "previous_epoch": 1, "state": "STABLE", "protocol": "consumer", "instance": None, "topics": []}
+
+
+class Coordinator(WrittenHistory):
+    """Broker 11 coordinates group g."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            observations=["group-request", "offset-commit-accepted", "group-generation", "coordinator-loaded"]
+        )
+        self.observe("coordinator-loaded", 11, {"loaded_to": 0, "log_end_offset": 0}, HOME, coordinator_epoch=0)
+
+    def decide(self, f, generation, **value):
+        self.observe(f, 11, value, "g", generation=generation, coordinator_epoch=0)
+
+    def begin(self, generation, member="old"):
+        self.decide("group-generation", generation, members={member: "i"}, leader=member, replaced=[])
+
+    def remove(self, member, why, **value):
+        self.decide("group-member-removed", 1, member=member, instance="i", why=why, **value)
+
+    def commit(self, generation, member="old", **value):
+        offsets = {"offsets": {"orders-0": 1}, "record_offsets": {"orders-0": 0}, "partition": HOME}
+        self.decide("offset-commit-accepted", generation, member=member, instance=None, **offsets, **value)
+
+    def snapshot(self, why, epoch, members=()):
+        facts = {name: {**MEMBER, "epoch": epoch, "target": [], "assigned": [], "revoking": []} for name in members}
+        value = {"why": why, "member": None, "partition": HOME, "state": "Stable", "topics": {}, "held": {}}
+        epochs = {"group_epoch": epoch, "assignment_epoch": epoch, "coordinator_epoch": 0}
+        self.observe("consumer-group-changed", 11, {**value, "members": facts}, "g", **epochs)
+
+    def broken(self, *checkers):
+        return set(broken_rules(self.header, self.recorder.events, *checkers))
+
+
+@pytest.mark.parametrize("checker", [ClassicRequests, Generations, ClientEpochs, ClientOffsets])
+@pytest.mark.parametrize(("later_us", "is_wrong"), [(-1, False), (1, True)])
+def test_a_commit_is_compared_with_the_group_at_its_decision(checker, later_us, is_wrong):
+    history = Coordinator()
+    history.begin(1)
+    history.remove("old", "left")
+    removed_us = history.now_us
+    history.begin(2, "new")
+    history.commit(1, batched_us=(history.now_us if is_wrong else removed_us) + later_us)
+    assert bool(history.broken(checker)) == is_wrong
+
+
+@pytest.mark.parametrize(("later_us", "rules"), [(0, set()), (1, {STALE})])
+def test_so_is_the_commit_of_a_consumer_group(later_us, rules):
+    history = Coordinator()
+    history.snapshot("creation", 2, ["old"])
+    history.snapshot("removal", 3)
+    history.commit(2, protocol="consumer", batched_us=history.now_us + later_us)
+    assert history.broken(ConsumerGroupStates) == rules
+
+
+@pytest.mark.parametrize(("later_us", "rules"), [(0, set()), (1, {IN_USE})])
+def test_so_is_a_tombstone(later_us, rules):
+    history = Coordinator()
+    history.begin(1)
+    history.decide("offset-expired", 1, of=None, **PLACE, batched_us=history.now_us + later_us)
+    assert history.broken(Generations) == rules
+
+
+@pytest.mark.parametrize("checker", [ClassicRequests, ClientOffsets])
+@pytest.mark.parametrize("has_expired", [True, False])
+def test_generations_start_again_after_the_group_has_expired(checker, has_expired):
+    history = Coordinator()
+    history.begin(3)
+    history.remove("old", "left")
+    if has_expired:
+        history.decide("offset-expired", 4, of=None, **PLACE)
+    history.begin(1, "new")
+    assert bool(history.broken(checker)) != has_expired
+
+
+@pytest.mark.parametrize(("committer", "rules"), [("old", set()), ("new", {STALE})])
+def test_an_undone_replacement_brings_back_the_replaced_member(committer, rules):
+    history = Coordinator()
+    history.begin(1)
+    history.remove("old", "replaced")
+    history.remove("new", "undone", restored="old")
+    history.commit(1, committer)
+    assert history.broken(ClassicRequests) == history.broken(Generations) == rules
+
+
+@pytest.mark.parametrize(("why", "rules"), [("replaced", set()), ("session-timeout", {"GroupFollowsRequests"})])
+def test_no_other_member_may_come_back(why, rules):
+    history = Coordinator()
+    history.begin(1)
+    history.observe("group-request", 11, {"request": 1, "api": "join", "member": "", "instance": "i"}, "g")
+    history.now_us -= 1000
+    history.remove("old", why)
+    history.remove("new", "undone", restored="old")
+    assert history.broken(Sessions) == rules
+
+
+@pytest.mark.parametrize(("why", "rules"), [("undo", set()), ("heartbeat", {"EpochsMonotone"})])
+def test_epochs_fall_only_if_the_log_has_refused_a_batch(why, rules):
+    history = Coordinator()
+    history.snapshot("creation", 3, ["old"])
+    history.snapshot(why, 2, ["old"])
+    assert history.broken(ConsumerGroupStates) == rules
+
+
+@pytest.mark.parametrize(("members", "rules"), [((), set()), (["old"], {IN_USE})])
+def test_only_an_empty_consumer_group_is_deleted(members, rules):
+    history = Coordinator()
+    history.snapshot("creation", 2, members)
+    history.snapshot("deletion", 2, members)
+    assert history.broken(ConsumerGroupStates) == rules
