@@ -8,10 +8,9 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from real_side.administrator import Administrator
 from real_side.node import VERSIONS
 from sequences.settings import jars_or_skip
-from steps.controller import CreateTopic, DeleteTopic, Reassign, SetConfig, Step
+from steps.controller import CreateTopic, DeleteTopic, Reassign, SetConfig
 from testbeds.kraft_nodes import KRaftNodes, kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
@@ -41,15 +40,6 @@ def bed(nodes: KRaftNodes) -> RealKRaftTestbed:
     return bed
 
 
-def administer(bed: RealKRaftTestbed, step: Step) -> None:
-    with Connection(bed.port_of(1)) as connection:
-        assert Administrator(connection).do(step) == (None, ())
-
-
-def await_isr(bed: RealKRaftTestbed, partition: str, *isr: int) -> None:
-    bed.until(f"the ISR of {partition} is {isr}", lambda: bed.view(1, partition).isr == isr)
-
-
 def await_leader(bed: RealKRaftTestbed, partition: str) -> int:
     leader = bed.view(1, partition).leader
     bed.until(f"{leader} leads {partition}", lambda: bed.view(leader, partition).leader == leader)
@@ -59,10 +49,10 @@ def await_leader(bed: RealKRaftTestbed, partition: str) -> int:
 def test_a_narrow_partition_zero_loses_the_records_of_another(nodes: KRaftNodes, bed: RealKRaftTestbed) -> None:
     topics = ("narrow", "control")
     for topic in topics:
-        administer(bed, CreateTopic(topic, ((1, 2), (2, 3)), ((_MINIMUM, "2"),)))
-        await_isr(bed, f"{topic}-1", 2, 3)
+        bed.administer(CreateTopic(topic, ((1, 2), (2, 3)), ((_MINIMUM, "2"),)))
+        bed.await_isr(f"{topic}-1", 2, 3)
         assert bed.answered(bed.produce(await_leader(bed, f"{topic}-1"), topic, "acknowledged", 1)) == "ok"
-    administer(bed, Reassign("narrow", (1,)))
+    bed.administer(Reassign("narrow", (1,)))
     bed.shut_down(3)
     bed.kill(2)
     for topic in topics:  # a power loss: Kafka has never synced these segments
@@ -74,7 +64,7 @@ def test_a_narrow_partition_zero_loses_the_records_of_another(nodes: KRaftNodes,
     bed.start(3)
     values = {}
     for topic in topics:
-        await_isr(bed, f"{topic}-1", 2, 3)
+        bed.await_isr(f"{topic}-1", 2, 3)
         leader = await_leader(bed, f"{topic}-1")
         assert bed.answered(bed.produce(leader, topic, "later", 1)) == "ok"
         values[topic] = bed.values(leader, topic, 1)
@@ -87,13 +77,13 @@ def quorum_epoch(bed: RealKRaftTestbed) -> int:
 
 
 def crash_and_delete(bed: RealKRaftTestbed, topic: str, changes_minimum: bool) -> None:
-    administer(bed, CreateTopic(topic, ((1, 2),), ((_MINIMUM, "2"),)))
-    await_isr(bed, f"{topic}-0", 1, 2)
+    bed.administer(CreateTopic(topic, ((1, 2),), ((_MINIMUM, "2"),)))
+    bed.await_isr(f"{topic}-0", 1, 2)
     bed.kill(2)
     bed.until("broker 2 is fenced", lambda: bed.metadata(1).brokers == (1, 3))
     if changes_minimum:
-        administer(bed, SetConfig(topic, _MINIMUM, "1"))
-    administer(bed, DeleteTopic(topic))
+        bed.administer(SetConfig(topic, _MINIMUM, "1"))
+    bed.administer(DeleteTopic(topic))
     bed.start(2)
 
 
@@ -131,8 +121,8 @@ def test_a_replica_in_a_failed_directory_leads(fails_while_fenced: bool, leader:
         folders = nodes.add_directories(2)
         bed.start(2)
         bed.await_brokers()
-        administer(bed, CreateTopic("orders", ((2, 1),), ((_MINIMUM, "2"),)))
-        await_isr(bed, "orders-0", 1, 2)
+        bed.administer(CreateTopic("orders", ((2, 1),), ((_MINIMUM, "2"),)))
+        bed.await_isr("orders-0", 1, 2)
         assert bed.answered(bed.produce(await_leader(bed, "orders-0"), "orders", "first")) == "ok"
         (folder,) = (one for one in folders if (one / "orders-0").exists())
 
@@ -154,5 +144,5 @@ def test_a_replica_in_a_failed_directory_leads(fails_while_fenced: bool, leader:
         bed.await_brokers()
         time.sleep(40)  # longer than log.dir.failure.timeout.ms, after which a broker may stop itself
         assert bed.view(1, "orders-0").leader == leader
-        administer(bed, SetConfig("orders", _MINIMUM, "1"))
+        bed.administer(SetConfig("orders", _MINIMUM, "1"))
         bed.until(f"a write gets {answer}", lambda: bed.answered(bed.produce(leader, "orders", "later")) == answer)

@@ -9,14 +9,12 @@ pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be
 
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
-from real_side.administrator import Administrator
 from real_side.node import VERSIONS
 from sequences.settings import jars_or_skip
-from steps.controller import CreateTopic, DeleteTopic, Step
+from steps.controller import CreateTopic, DeleteTopic
 from testbeds.kraft_nodes import KRaftNodes, kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
@@ -39,17 +37,12 @@ def bed(nodes: KRaftNodes) -> RealKRaftTestbed:
     return bed
 
 
-def administer(bed: RealKRaftTestbed, step: Step) -> None:
-    with Connection(bed.port_of(1)) as connection:
-        assert Administrator(connection).do(step) == (None, ())
-
-
 def admin_client(bed: RealKRaftTestbed, broker: int) -> AdminClient:
     return AdminClient({"bootstrap.servers": f"127.0.0.1:{bed.port_of(broker)}"})
 
 
 def create_and_fill(bed: RealKRaftTestbed, topic: str, replicas: tuple[int, ...], minimum: int) -> None:
-    administer(bed, CreateTopic(topic, (replicas,), (("min.insync.replicas", str(minimum)),)))
+    bed.administer(CreateTopic(topic, (replicas,), (("min.insync.replicas", str(minimum)),)))
     await_leader(bed, topic, replicas[0])
     for record in _RECORDS:
         assert bed.answered(bed.produce(replicas[0], topic, record)) == "ok"
@@ -59,12 +52,8 @@ def await_leader(bed: RealKRaftTestbed, topic: str, broker: int) -> None:
     bed.until(f"broker {broker} leads {topic}", lambda: bed.view(broker, f"{topic}-0").leader == broker)
 
 
-def await_isr(bed: RealKRaftTestbed, topic: str, *isr: int) -> None:
-    bed.until(f"the ISR of {topic} is {isr}", lambda: bed.view(1, f"{topic}-0").isr == isr)
-
-
 def delete(bed: RealKRaftTestbed, topic: str) -> None:
-    administer(bed, DeleteTopic(topic))
+    bed.administer(DeleteTopic(topic))
     bed.until(f"{topic} is deleted", lambda: f"{topic}-0" not in bed.metadata(1).partitions)
 
 
@@ -84,13 +73,13 @@ def test_a_new_topic_has_an_inherited_log_start(bed: RealKRaftTestbed) -> None:
 
     bed.start(2)
     for topic in topics:
-        await_isr(bed, topic, 1, 2)
+        bed.await_isr(f"{topic}-0", 1, 2)
     bed.kill(2)  # within log.initial.task.delay.ms
     for topic in topics:
-        await_isr(bed, topic, 1)
+        bed.await_isr(f"{topic}-0", 1)
     bed.start(2)
     for topic in topics:
-        await_isr(bed, topic, 1, 2)
+        bed.await_isr(f"{topic}-0", 1, 2)
     bed.shut_down(1)
     for topic in topics:
         await_leader(bed, topic, 2)
@@ -111,7 +100,7 @@ def test_a_broker_with_a_dropped_directory_leads(
     create_and_fill(bed, "orders", (2, 1), minimum=2)
     working, failing = sorted(folders, key=lambda folder: (folder / "orders-0").exists())
     failing.rename(failing.with_suffix(".gone"))
-    await_isr(bed, "orders", 1)
+    bed.await_isr("orders-0", 1)
     bed.shut_down(2)
     bed.shut_down(1)
 
@@ -121,7 +110,7 @@ def test_a_broker_with_a_dropped_directory_leads(
     bed.start(2)
     bed.until("broker 2 is unfenced", lambda: bed.metadata(2).brokers == (2,))
     bed.start(1)
-    await_isr(bed, "orders", 1, 2)
+    bed.await_isr("orders-0", 1, 2)
     await_leader(bed, "orders", leader := 1 if is_control else 2)
     time.sleep(2)  # for the high watermark
     assert bed.values(leader, "orders") == kept

@@ -11,10 +11,12 @@ from typing import Any
 from kio.records.readers import read_batch
 from kio.records.schema import NewRecordBatch, Record
 from kio.records.writers import write_new_batch
+from real_side.administrator import Administrator
 from real_side.broker import NOW
 from real_side.controller import METADATA_TOPIC_ID, error_name
 from real_side.controller_proxy import ControllerProxy
 from real_side.node import CLUSTER_ID
+from steps.controller import Step
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
@@ -298,6 +300,15 @@ class RealKRaftTestbed(RealTestbed, KRaftTestbed):
         """A real broker shows new metadata before it has acted on it. Its own leadership counts only from then on."""
         view = super().view(broker, partition)
         return view if view.leader != broker or self._leads(broker, partition, view.leader_epoch) else NO_PARTITION
+
+    def administer(self, step: Step) -> None:
+        """Let broker 1 take an admin request, which must succeed."""
+        with Connection(self.port_of(1)) as connection:
+            assert Administrator(connection).do(step) == (None, ())
+
+    def await_isr(self, partition: str, *isr: int) -> None:
+        """Wait until broker 1 reports that ISR."""
+        self.until(f"the ISR of {partition} is {isr}", lambda: self.view(1, partition).isr == isr)
 
     def _leads(self, broker: int, partition: str, leader_epoch: int) -> bool:
         api, (topic, _, index) = schema("offset_for_leader_epoch", 4), partition.rpartition("-")
