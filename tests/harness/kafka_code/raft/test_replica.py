@@ -149,8 +149,10 @@ def test_no_log_outlives_its_run_and_no_folder_its_jvm():
 def test_the_proposed_fix_of_missed_voters_is_valid(fencepost):
     fix = "KRaftControlRecordStateMachine", 126, "$", " nextOffset = Math.min(nextOffset, endOffset);"
     build(fix, package="raft/internals", module="raft")
-    code, out = fencepost("run", schedule_of("MISSED-VOTERS"), *PATCH)
+    code, out = fencepost("run", schedule_of("MISSED-VOTERS"), *PATCH, "--kafka-coverage=coverage")
     assert code == 0, out
+    page = Path(f"coverage/org.apache.kafka.raft.internals/{fix[0]}.java.html")
+    assert 'class="fc" id="L126"' in page.read_text("utf-8")
     assert re.search(r"fixed fails only with the baseline[^:]*: [\w, ]*NoSplitBrain", out)
 
 
