@@ -12,14 +12,14 @@ _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 class BridgedObject:
-    """An instance of a `Bridged` class. A JVM cannot be copied, so an unpickled one first repeats all earlier calls.
+    """An instance of a `Bridged` class. If it was unpickled, or its JVM has dropped it, it repeats all earlier calls.
 
     hits: those of its run, unless that is an extra run.
     """
 
     def __init__(self, java_class: str, jvm: Jvm, hits: Hits | None, messages: Sequence[str] = ()) -> None:
         self._class, self._jvm, self._hits, self._number = java_class, jvm, hits, jvm.new_object()
-        self._messages, self._sent = list(messages), 0
+        self._messages = list(messages)
         weakref.finalize(self, jvm.drop, self._number)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -35,8 +35,8 @@ class BridgedObject:
 
     def _send(self, message: str) -> dict[str, Any]:
         self._jvm.book_to(self._hits)
-        for earlier in self._messages[self._sent :]:
-            self._jvm.ask(self._number, self._class, earlier)
+        if not self._jvm.holds(self._number):
+            for earlier in self._messages:
+                self._jvm.ask(self._number, self._class, earlier)
         self._messages.append(message)
-        self._sent = len(self._messages)
         return self._jvm.ask(self._number, self._class, message)

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import tempfile
 import threading
+from collections import OrderedDict
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,8 @@ from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_clas
 from fencepost.histories.errors import InputError, PluginError
 
 ANSWER_TIMEOUT_S = 60
+#: Python collects the objects of past runs late. Beyond this number, a JVM drops those that were used least recently.
+MOST_OBJECTS = 200
 #: The JVM's own warnings must not get among the answers.
 _OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
 _decode = json.JSONDecoder().decode
@@ -109,6 +112,7 @@ class Jvm:
         )
         self._owner = os.getpid()
         self._numbers = count()
+        self._held = OrderedDict[int, None]()
         self._dropped: list[int] = []
         atexit.register(self.close)
 
@@ -126,10 +130,19 @@ class Jvm:
 
     def drop(self, number: int) -> None:
         """Free an object's memory at the next question."""
+        self._held.pop(number, None)
         self._dropped.append(number)
+
+    def holds(self, number: int) -> bool:
+        """Return whether an object has been asked, and has not been dropped since."""
+        return number in self._held
 
     def ask(self, number: int, java_class: str, message: str) -> dict[str, Any]:
         """Return an object's answer. message: the JSON field `input` or `reply`. Raises BridgeError."""
+        self._held[number] = None
+        self._held.move_to_end(number)
+        if len(self._held) > MOST_OBJECTS:
+            self.drop(self._held.popitem(last=False)[0])
         dropped, self._dropped = self._dropped, []
         return self._call(f'{{"object":{number},"class":"{java_class}","dropped":{dropped},{message}}}')
 

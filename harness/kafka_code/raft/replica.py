@@ -115,8 +115,9 @@ class KafkaReplica(Replica):
                 getattr(self, f"_on_{name}")(*values)
         if "fault" in answer:
             where = node.now_us, self.node_id, self._wording.input_words(given)
+            is_new = self._java.is_new_exception(answer)
             self._activity.note_exception(
-                JavaException(*where, answer["fault"], frames_in(answer), effect="stopped", is_new=False, role="node")
+                JavaException(*where, answer["fault"], frames_in(answer), effect="stopped", is_new=is_new, role="node")
             )
             self._fail(answer["fault"])
         elif self._must_observe_voters and not self._is_syncing:

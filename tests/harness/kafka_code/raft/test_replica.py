@@ -133,6 +133,19 @@ def test_each_jvm_gives_the_same_history_although_messages_arrive_together():
     assert len(digests) == 1
 
 
+def test_a_jvm_holds_only_so_many_replicas_and_rebuilds_one_that_is_needed_again(monkeypatch):
+    monkeypatch.setattr(jvm, "MOST_OBJECTS", 8)
+    spec = with_raft(replace(snapshots(), duration_us=1_000_000, faults=()))
+    Measurement(spec.kafka_code).own.jvm.close()
+    first = SpecRun(spec).execution
+    first.run_until(500_000)
+    second = SpecRun(spec).execution
+    for execution in (second, first):
+        execution.run_until(1_000_000)
+    assert first.recorder.events == second.recorder.events
+    assert len(list(Path(Measurement(spec.kafka_code).own.jvm._folder).glob("*/__cluster_metadata-0"))) == 8
+
+
 def test_no_log_outlives_its_run_and_no_folder_its_jvm():
     spec = with_raft(snapshots())
     run(spec)
