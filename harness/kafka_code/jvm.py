@@ -23,7 +23,8 @@ from fencepost.histories.errors import InputError, PluginError
 
 ANSWER_TIMEOUT_S = 60
 #: Python collects the objects of past runs late. Beyond this number, a JVM drops those that were used least recently.
-MOST_OBJECTS = 200
+#: The largest cluster needs 214 at once.
+MOST_OBJECTS = 256
 #: The JVM's own warnings must not get among the answers.
 _OPTIONS = ("-XX:+DisplayVMOutputToStderr", "-Xlog:disable")
 _decode = json.JSONDecoder().decode
