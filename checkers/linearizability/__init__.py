@@ -12,6 +12,15 @@ is called at t.
 
 A *part* of a history can be checked by itself; it usually has the operations of one key. A search goes through
 *configurations*: a state of the model, with the pending and the crashed operations that are already linearized.
+
+Four searches take turns that double in length, until one decides. `pure` has them in Python, and `native` in C.
+
+- Depth-first search with memoization decides most histories.
+- The timely search tries the orders in which a crashed operation takes effect soon or never. It only proves validity.
+- Lookahead backtracks as soon as a state that is still needed cannot occur again. It only proves validity.
+- Tracking only the possible states takes polynomial time. It only proves invalidity.
+
+After the first violation, other keys get only about as much work again. Those still open are listed as undecided.
 """
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, WorkBudget

@@ -13,4 +13,7 @@ Beside the glossary's row, case and gate, the terms are:
 - A *problem* is wrong without any failure, such as a minimum ISR above the number of replicas. An *improvement* is a
   change that has prevented a loss in the simulation. Both lead to a *proposal*, a change that `advise` recommends.
 - A *slot* is the place where a file takes a new setting.
+
+Only the row of random faults is an ordinary run with all checkers. The others are scripted with the `Stepper` of
+`simulation/execution/stepping.py`, and are read only by the checkers of client guarantees and of committed records.
 """

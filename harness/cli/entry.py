@@ -38,18 +38,22 @@ class _Goal(NamedTuple):
 
 GOALS = (
     _Goal(
+        "Run fault campaigns",
+        ("campaign", "run", "soak", "bugs", "faults"),
+        ("campaign --bug KAFKA-1211 --until-failure",),
+    ),
+    _Goal("Replay a failure", ("replay", "debug", "shrink", "report", "serve"), ("debug store/kraft-7",)),
+    _Goal("Check a history", ("check", "convert"), ("check history.edn --model cas-register --initial 0",)),
+    _Goal(
         "Test my application or client",
         ("exec", "client", "cluster"),
         ("exec --init -- python app.py", "client aiokafka --virtual-time"),
     ),
-    _Goal("Assess my cluster", ("advise", "real", "compare"), ("advise --server-properties server.properties",)),
     _Goal(
-        "Search for protocol bugs",
-        ("campaign", "run", "soak", "bugs", "faults", "conform"),
-        ("campaign --bug KAFKA-1211 --until-failure",),
+        "Assess my cluster",
+        ("advise", "real", "compare", "conform"),
+        ("advise --server-properties server.properties",),
     ),
-    _Goal("Check a history", ("check", "convert"), ("check history.edn --model cas-register --initial 0",)),
-    _Goal("Understand a failure", ("report", "debug", "replay", "shrink", "serve"), ("debug store/kraft-7",)),
 )
 #: What other checkers call `--level`.
 _LIKE_LEVEL = ("--consistency", "--isolation")
@@ -140,7 +144,9 @@ def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -
 )
 @click.pass_context
 def cli(context: click.Context) -> None:
-    """Test Kafka and its applications by fault injection."""
+    """Test Kafka by fault injection: run campaigns, and replay their failures.
+    For property tests, pytest gets the fixture `cluster`.
+    """
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
     elif context.invoked_subcommand in _OF_UNIX and platform.system() == "Windows":

@@ -6,6 +6,10 @@ docs/reference/formats.md is generated from the docstrings of the readers.
     >>> [op] = read_operations(io.BytesIO(b'{:process 0, :type :invoke, :f :write, :value 3}'))
     >>> op.type, op.f, op.value
     ('invoke', 'write', 3)
+
+The optional C reader only saves time and memory, and leaves what is unusual to Python. It parses plain lines
+(`scanning`, `templates`), pairs the events (`histories/tables.py`), and sorts the calls into kinds, so that only a
+sample needs interpretation. A new step of interpretation must say which kinds it leaves alone.
 """
 
 from codecs import BOM_UTF8

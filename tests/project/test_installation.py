@@ -105,9 +105,6 @@ def test_the_examples_of_the_readme(installed: Installation) -> None:
     commands = re.findall(r"^(?: {4})?(?:\$ )?(fencepost (?:run|check|advise) .*)", README.read_text(), re.MULTILINE)
     assert len(commands) >= 2
     for command in commands:
-        if " --fault " in command:
-            assert installed.run(command).startswith("VALID")
-            continue
         output = installed.run(command, (1,))
         assert output.startswith("Change needed" if " advise " in command else "INVALID"), output
 

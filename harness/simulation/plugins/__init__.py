@@ -8,4 +8,8 @@
 - `faults`: turns a plugin's faults into ordinary ones.
 
 `simulation.plugin_use` connects these to a run, and `simulation.own_workload` has the workloads.
+
+A spec carries a plugin's source to the workers. `checkers/core/plugin_claims.py` decides whether the plugin was tested,
+and `results/analysis/baseline` compares it with Kafka. The methods in `decisions` are public: keep their names and
+arguments, keep them free of side effects, and put the repair of such a decision inside it.
 """

@@ -32,11 +32,11 @@ def test_help(fencepost):
 def test_the_help_groups_every_command_by_goal_with_an_example(fencepost):
     groups = [group.splitlines() for group in fencepost("--help")[1].split("\n\n")[2:-1]]
     assert [group[0] for group in groups] == [
+        "Run fault campaigns:",
+        "Replay a failure:",
+        "Check a history:",
         "Test my application or client:",
         "Assess my cluster:",
-        "Search for protocol bugs:",
-        "Check a history:",
-        "Understand a failure:",
     ]
     assert [line.split()[0] for group in groups for line in group[1:] if "$" not in line] == list(entry.cli.commands)
     for group in groups:

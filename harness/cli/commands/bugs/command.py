@@ -20,6 +20,7 @@ from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
+    from fencepost.harness.simulation.spec.spec import RunSpec
     from fencepost.model.bugs.registry import KnownBug
 
 _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="ID")
@@ -75,6 +76,7 @@ def _list_flaws(version: str, mode: Mode, as_json: bool) -> None:
 
 class BugOptions(VerdictOptions):
     bug_id: str
+    kafka_code: str | None = None
     without: bool = False
 
 
@@ -102,6 +104,7 @@ def show(options: BugOptions) -> int:
 @bugs.command(name="replay", short_help="Run the minimal reproduction of one bug.")
 @_bug_id
 @Option("--without", FLAG, "Run the same faults and operations with the bug switched off.")
+@Option("--kafka-code", Text("VERSION"), "Run the classes of this release in place of the part that has the bug.")
 @declared(shared.STORE, shared.VERBOSE, shared.JSON)
 @reads(BugOptions)
 def replay_bug(options: BugOptions) -> int:
@@ -120,7 +123,24 @@ def replay_bug(options: BugOptions) -> int:
         )
     reproduction = bug_reproduction(bug.bug_id)
     spec = reproduction.run_without_bug if options.without else reproduction.run
+    if options.kafka_code is not None:
+        spec = _with_classes(reproduction.run_without_bug, bug, options)
     return run_and_print(RunOptions(spec, [], {}, []), options)
+
+
+def _with_classes(spec: "RunSpec", bug: "KnownBug", options: BugOptions) -> "RunSpec":
+    """Return the run in which a release's classes replace the parts that have the bug. Raises InputError."""
+    from fencepost.harness.kafka_code.choice import is_version
+    from fencepost.harness.kafka_code.parts import PARTS
+
+    parts = [part for part in PARTS if any(issubclass(patch, PARTS[part].replaced) for patch in bug.patches)]
+    if options.without:
+        raise InputError("--without: the classes of a release cannot switch a bug off; leave out --kafka-code")
+    if not is_version(options.kafka_code or ""):
+        raise InputError("--kafka-code: give a release such as 4.4.0; for a build, use `fencepost replay` afterwards")
+    if not parts:
+        raise InputError(f"--kafka-code: {bug.bug_id} is in no part that Kafka's classes can replace; leave it out")
+    return spec.with_kafka_code(options.kafka_code, parts=parts)
 
 
 def _known(bug_id: str) -> "KnownBug":

@@ -94,9 +94,7 @@ def test_each_flaw_shows_with_exactly_the_releases_that_the_catalogue_names(flaw
 
 def test_a_failure_has_its_exception_and_can_be_replayed_and_converted(fencepost):
     with_coordinator(RunSpec(1))
-    code, out = fencepost(
-        "run", schedule_of("UPGRADE-BEFORE-PROTOCOL"), "--kafka-code=4.3.0", "--kafka-parts=coordinator"
-    )
+    code, out = fencepost("bugs", "replay", "UPGRADE-BEFORE-PROTOCOL", "--kafka-code=4.3.0")
     assert code == 1
     assert re.search(
         r"failed after ConsumerGroupHeartbeat of group audit.* fromClassicGroup \(ConsumerGroup.java:", out
@@ -114,6 +112,19 @@ def test_a_failure_has_its_exception_and_can_be_replayed_and_converted(fencepost
 def test_what_only_the_model_can_do_is_refused(fencepost, option, words):
     with_coordinator(RunSpec(1))
     code, out = fencepost("run", "--kafka-code=4.3.0", "--kafka-parts=coordinator", option)
+    assert (code, words in out) == (254, True), out
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ("KAFKA-1211 --kafka-code=4.3.0", "is in no part"),
+        ("KAFKA-19233 --kafka-code=classes", "give a release"),
+        ("KAFKA-19233 --kafka-code=4.3.0 --without", "cannot switch a bug off"),
+    ],
+)
+def test_a_reproduction_needs_a_release_and_a_part_with_its_bug(fencepost, arguments, words):
+    code, out = fencepost("bugs", "replay", *arguments.split())
     assert (code, words in out) == (254, True), out
 
 
