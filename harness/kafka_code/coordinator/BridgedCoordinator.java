@@ -8,7 +8,7 @@ import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.function.Supplier;
-import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.*;
 import org.apache.kafka.common.config.*;
 import org.apache.kafka.common.internals.Topic;
 import org.apache.kafka.common.metrics.Metrics;
@@ -21,7 +21,6 @@ import org.apache.kafka.coordinator.common.runtime.*;
 import org.apache.kafka.coordinator.group.*;
 import org.apache.kafka.coordinator.group.metrics.GroupCoordinatorMetrics;
 import org.apache.kafka.coordinator.group.modern.share.ShareGroupConfig;
-import org.apache.kafka.storage.internals.log.VerificationGuard;
 
 /**
  * One broker's GroupCoordinatorService, with its runtime and its state machines, but without threads, clock or disk.
@@ -37,7 +36,6 @@ public final class BridgedCoordinator implements Bridged {
     private final Loader loader = new Loader(host);
     private final Topics topics = new Topics();
     private final List<Object[]> responses = new ArrayList<>();
-    private final Map<Integer, CompletableFuture<VerificationGuard>> verifications = new HashMap<>();
     private GroupCoordinatorService service;
     private Duration writeTimeout;
     private Memory memory;
@@ -48,13 +46,14 @@ public final class BridgedCoordinator implements Bridged {
     public Object serve(JsonNode input) throws Exception {
         host.nowUs = input.get("us").asLong();
         host.wallUs = input.get("wallUs").asLong();
-        Integer call = input.has("call") ? input.get("call").asInt() : null;
+        Integer call = writer.call = input.has("call") ? input.get("call").asInt() : null;
         timerKey = null;
         Random former = SeededRandom.use(host.random);
         try {
             follow(input.get("do").asText(), input, call);
             runEvents(call);
-        } catch (ConfigException e) {
+        } catch (KafkaException e) {
+            if (!Set.of("start", "settings").contains(input.get("do").asText())) throw e;
             return host.answer("refused", e.getMessage());
         } finally {
             SeededRandom.use(former);
@@ -80,10 +79,7 @@ public final class BridgedCoordinator implements Bridged {
                 memory.report(partition);
             }
             case "request" -> request(input, call);
-            case "verified" -> {
-                if (input.get("error").isNull()) verifications.remove(call).complete(VerificationGuard.SENTINEL);
-                else verifications.remove(call).completeExceptionally(Errors.valueOf(input.get("error").asText()).exception());
-            }
+            case "verified" -> writer.onVerified(input.get("error"));
             case "marker" -> respond(call, () -> Releases.call(service, List.of("completeTransaction"), partition,
                 input.get("producer").asLong(), input.get("epoch").shortValue(), input.get("coordinatorEpoch").asInt(),
                 TransactionResult.forId(input.get("commits").asBoolean()), input.get("version").shortValue(), writeTimeout));
@@ -115,12 +111,7 @@ public final class BridgedCoordinator implements Bridged {
         Class<?> type = input.get("body").isArray() ? List.class : Class.forName("org.apache.kafka.common.message." + input.get("type").asText());
         Object body = Messages.typed(input.get("body"), type);
         List<String> methods = List.of(Messages.typed(input.get("methods"), String[].class));
-        writer.verification = null;
         respond(call, () -> Releases.call(service, methods, context, body, input.get("requireStable").asBoolean(), BufferSupplier.NO_CACHING));
-        if (writer.verification != null) {
-            verifications.put(call, writer.verification);
-            host.tell("verify");
-        }
     }
 
     /** The broker answers an exception with its error, whether that is thrown or in the future. */
@@ -141,7 +132,8 @@ public final class BridgedCoordinator implements Bridged {
         host.random = new Random(input.get("seed").asLong());
         AbstractConfig properties = new AbstractConfig(definitions(), Messages.typed(input.get("properties"), Map.class), false);
         var config = new GroupCoordinatorConfig(properties);
-        Releases.set(config, "offsetsRetentionMs", input.get("retentionMs").asLong()); // Its property has whole minutes.
+        // The property has only whole minutes. So it is given as one, and what Kafka makes of that is scaled.
+        Releases.set(config, "offsetsRetentionMs", config.offsetsRetentionMs() * input.get("retentionMs").asLong() / 60_000);
         writeTimeout = Duration.ofMillis(config.offsetCommitTimeoutMs());
         var ofShareGroups = new ShareGroupConfig(properties);
         Object defaults = Releases.has(config, "extractGroupConfigMap") ? Releases.call(config, List.of("extractGroupConfigMap"), ofShareGroups) : null;

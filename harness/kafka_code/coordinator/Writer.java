@@ -36,6 +36,8 @@ final class Writer {
         }
     };
 
+    /** The number of the request to which the running command belongs, or null. */
+    Integer call;
     /** Those of the event that is running. */
     int partition;
     Origin origin;
@@ -43,8 +45,9 @@ final class Writer {
     private final Host host;
     private final Map<Integer, Deque<Origin>> batches = new HashMap<>();
     private final Map<Integer, PartitionWriter.Listener> listeners = new HashMap<>();
-    /** That of the request that is being started. */
-    CompletableFuture<VerificationGuard> verification;
+    /** By the number of their request. A guard stands for the one that the simulation has for that request. */
+    private final Map<Integer, CompletableFuture<VerificationGuard>> verifications = new HashMap<>();
+    private final Map<VerificationGuard, Integer> guards = new HashMap<>();
 
     Writer(Host host) {
         this.host = host;
@@ -65,13 +68,29 @@ final class Writer {
             case "config" -> LOG_CONFIG;
             case "registerListener" -> listeners.put(index, (PartitionWriter.Listener) arguments[1]);
             case "deregisterListener" -> listeners.remove(index);
-            case "maybeStartTransactionVerification" -> verification = new CompletableFuture<>();
-            case "append" -> append(index, (MemoryRecords) arguments[2], arguments.length > 3 ? arguments[3] : null);
+            case "maybeStartTransactionVerification" -> verify(index, arguments);
+            case "append" -> append(index, guards.remove(arguments[1]), (MemoryRecords) arguments[2], arguments.length > 3 ? arguments[3] : null);
             default -> throw new NoSuchMethodError("PartitionWriter." + method);
         };
     }
 
-    private long append(int index, MemoryRecords records, Object transactionVersion) {
+    private Object verify(int index, Object[] arguments) {
+        host.tell("verify", index, arguments[1], arguments[2], arguments[3], arguments[4]);
+        return verifications.computeIfAbsent(call, key -> new CompletableFuture<>());
+    }
+
+    /** Ends the verification of the present request. */
+    void onVerified(JsonNode error) {
+        if (!error.isNull()) {
+            verifications.remove(call).completeExceptionally(Errors.valueOf(error.asText()).exception());
+            return;
+        }
+        var guard = new VerificationGuard();
+        guards.put(guard, call);
+        verifications.remove(call).complete(guard);
+    }
+
+    private long append(int index, Integer verified, MemoryRecords records, Object transactionVersion) {
         var batch = records.batches().iterator().next();
         JsonNode reply;
         if (batch.isControlBatch()) {
@@ -81,7 +100,7 @@ final class Writer {
         } else {
             List<Written> written = new ArrayList<>();
             batch.forEach(record -> written.add(written(batched(index).remove(), record.key(), record.value())));
-            reply = host.ask("records", index, batch.producerId(), batch.producerEpoch(), written);
+            reply = host.ask("records", index, batch.producerId(), batch.producerEpoch(), verified, written);
         }
         if (reply != null && reply.isNumber()) return reply.asLong();
         throw (reply == null ? Errors.NOT_LEADER_OR_FOLLOWER : Errors.valueOf(reply.asText())).exception();

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from fencepost.harness.kafka_code.coordinator.calls import Call
 from fencepost.harness.kafka_code.coordinator.memory import Copier
 from fencepost.harness.kafka_code.coordinator.requests import Commit
+from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.model.broker.groups.classic_state import COMPLETING_REBALANCE, DEAD, PREPARING_REBALANCE, STABLE, Group
 from fencepost.model.broker.groups.consumer_records import UNREVOKED
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
@@ -32,8 +33,8 @@ _REFUSALS = (
     errors.GROUP_ID_NOT_FOUND,
     errors.REBALANCE_IN_PROGRESS,
 )
-#: How the keys of Kafka's session timers begin. Its other timers that remove a member wait for a rebalance.
-_SESSION_KEYS = ("session-timeout-", "heartbeat-")
+#: The kind of each timer that may remove a member -> how its keys begin.
+_TIMERS = {"session": ("session-timeout-", "heartbeat-"), "rebalance": ("rebalance-timeout-", "join-", "sync-")}
 
 
 class Expiry(NamedTuple):
@@ -44,8 +45,11 @@ class Expiry(NamedTuple):
 
     @property
     def kind(self) -> str:
-        """Either "session" or "rebalance"."""
-        return "session" if self.key.startswith(_SESSION_KEYS) else "rebalance"
+        """Either "session" or "rebalance". Raises BridgeError, because a guess could blame correct code."""
+        for kind, beginnings in _TIMERS.items():
+            if self.key.startswith(beginnings):
+                return kind
+        raise BridgeError(f"the unknown timer {self.key} has removed a member; keep the keys of Kafka's timers")
 
 
 class Cause(NamedTuple):

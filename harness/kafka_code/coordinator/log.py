@@ -15,14 +15,16 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog, Transactional
 from fencepost.model.broker.groups.consumer_records import CURRENT, ConsumerKey
 from fencepost.model.broker.groups.offset_witness import Decision, Removal, record_commits, record_tombstones
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, Write
-from fencepost.model.broker.groups.records import GroupValue, OffsetValue
+from fencepost.model.broker.groups.records import GroupValue, OffsetKey, OffsetValue
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.group import DeleteGroupRequest
 from fencepost.model.protocol.records import Marker, Record
 
 #: The names of the operations and timers that write tombstones. The checkers verify each reason.
 _REMOVALS: dict[str, Removal] = {
     "delete-groups": "group",
+    "delete-offsets": "offsets",
     "on-topics-deleted": "topic",
     "on-partition-deleted": "topic",
     "expire-group-metadata": "expiry",
@@ -65,11 +67,11 @@ class Appends:
         )
         error = write.error if offset < 0 else None
         for (number, operation, time_us), part in groupby(batch, lambda one: (one.call, one.operation, one.time_us)):
-            decision = Decision(shard.index, shard.epoch, _REMOVALS.get(operation, "offsets"), time_us)
-            records = [(one.key, one.value) for one in part]
+            records, call = [(one.key, one.value) for one in part], self._calls.get(number or 0)
+            decision = Decision(shard.index, shard.epoch, _removal(operation, call, records), time_us)
             record_tombstones(self._node, decision, records, offset, error)
             if error is None:
-                self._note_commit(decision, self._calls.get(number or 0), records, offset, transaction)
+                self._note_commit(decision, call, records, offset, transaction)
                 self._note_deletion(decision, records, offset)
                 offset += len(records)
         if error is None:
@@ -108,6 +110,17 @@ class Appends:
             self._node.at_point("transaction.offsets-appended" if is_transactional else "coordinator.commit-appended")
         if any(map(_is_assignment, batch)):
             self._node.at_point("coordinator.assignment-appended")
+
+
+def _removal(operation: str, call: Call | None, records: Sequence[KeyValue]) -> Removal:
+    """Return the reason for an operation's tombstones. Raises BridgeError, because a guess could blame correct code."""
+    if call is not None:
+        return "group" if isinstance(call.request, DeleteGroupRequest) else "offsets"
+    if operation not in _REMOVALS and any(isinstance(key, OffsetKey) and value is None for key, value in records):
+        raise BridgeError(
+            f"the unknown operation {operation} has deleted offsets; keep the names of Kafka's operations"
+        )
+    return _REMOVALS.get(operation, "offsets")
 
 
 def _of_committer(value: object, committer: Mapping[str, Any]) -> object:

@@ -105,6 +105,6 @@ def copy_offsets(shard: GroupPartition, data: Mapping[str, Any]) -> None:
 
 def _offsets(commits: Iterable[tuple[str, str, int, int, int]]) -> list[tuple[OffsetKey, OffsetValue]]:
     return [
-        (OffsetKey(group, (topic, index)), records.StoredOffset(offset, -1, "", -1, commit_ms * 1000))
+        (OffsetKey(group, (topic, index)), records.StoredOffset(offset, -1, "", -1, records.wall_us_of(commit_ms)))
         for group, topic, index, offset, commit_ms in sorted(commits)
     ]

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any, Protocol
 
 from fencepost.harness.kafka_code.activity import CodeActivity, frames_in
+from fencepost.harness.kafka_code.coordinator.records import CLOCK_OFFSET_US
 from fencepost.harness.kafka_code.coordinator.settings import Command
 from fencepost.harness.kafka_code.coordinator.wording import CoordinatorWording
 from fencepost.harness.kafka_code.findings import JavaException
@@ -58,7 +59,8 @@ class CoordinatorProcess:
 
     def _run(self, command: Command) -> None:
         self._effects.begin(command)
-        answer = self._bridged.call({**command, "us": self._node.now_us, "wallUs": self._node.wall_us})
+        clocks = {"us": self._node.now_us, "wallUs": self._node.wall_us + CLOCK_OFFSET_US}
+        answer = self._bridged.call(command | clocks)
         while True:
             if "refused" in answer:
                 raise BridgeError(f"Kafka's coordinator refuses a setting: {answer['refused']}; change it")

@@ -23,6 +23,8 @@ _TABLES = {
 }
 _MEMBER_STATES = {0: rows.STABLE, 1: rows.UNREVOKED, 2: rows.UNRELEASED}
 _CLASSIC_MEMBER = rows.ClassicMetadata(0, ())
+#: The simulated wall clock starts at 0, and Kafka refuses a negative time. So its clock is ahead by this much.
+CLOCK_OFFSET_US = 1_700_000_000_000_000
 Key = OffsetKey | GroupKey | rows.ConsumerKey
 
 
@@ -99,7 +101,7 @@ def _key(kind: str, key: Mapping[str, Any]) -> Key:
 
 def _value(key: Key, value: Mapping[str, Any], ids: TopicIds) -> object:
     if isinstance(key, OffsetKey):
-        commit_us = value["commitTimestamp"] * 1000
+        commit_us = wall_us_of(value["commitTimestamp"])
         return StoredOffset(value["offset"], value["leaderEpoch"], "", -1, commit_us, None, value["metadata"])
     if isinstance(key, GroupKey):
         members = (
@@ -128,6 +130,11 @@ def _row(table: str, value: Mapping[str, Any], ids: TopicIds) -> object:
     if table == REGEX:
         return topic_list(value["topics"])
     return topic_list(f"{ids.topic_id(one['topicId'])}*{one['numPartitions']}" for one in value["topics"])
+
+
+def wall_us_of(timestamp_ms: int) -> int:
+    """Return the simulated wall-clock time for a timestamp of Kafka."""
+    return timestamp_ms * 1000 - CLOCK_OFFSET_US
 
 
 def named_partitions(pairs: Iterable[tuple[str, int]]) -> tuple[TopicPartition, ...]:

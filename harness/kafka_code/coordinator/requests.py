@@ -28,6 +28,8 @@ GroupRequest = (
     | Commit
     | Deletion
 )
+#: The first version of TxnOffsetCommit that adds its partition to the transaction (KIP-890).
+SECOND_TRANSACTION_PROTOCOL = 5
 _Fields = dict[str, Any]
 
 
@@ -157,7 +159,7 @@ def _commit(request: Commit, topics: Mapping[str, str], ids: TopicIds) -> tuple[
         body |= {"producerId": request.producer_id, "producerEpoch": request.producer_epoch}
         return (
             _api("TXN_OFFSET_COMMIT", "commitTransactionalOffsets"),
-            5 if request.transaction_version > 1 else 4,
+            SECOND_TRANSACTION_PROTOCOL if request.transaction_version > 1 else 4,
             body,
         )
     version = 4 if request.retention_us is not None else 9 if request.knows_member_epochs else 8

@@ -10,7 +10,7 @@ from fencepost.harness.kafka_code.coordinator.log import Appends, Loads
 from fencepost.harness.kafka_code.coordinator.memory import Copier, copy_offsets
 from fencepost.harness.kafka_code.coordinator.process import CoordinatorProcess
 from fencepost.harness.kafka_code.coordinator.records import written_record
-from fencepost.harness.kafka_code.coordinator.requests import GroupRequest, request_fields
+from fencepost.harness.kafka_code.coordinator.requests import SECOND_TRANSACTION_PROTOCOL, GroupRequest, request_fields
 from fencepost.harness.kafka_code.coordinator.responses import error_in, listed_groups, response_to
 from fencepost.harness.kafka_code.coordinator.settings import Command, MetadataNews, start_command
 from fencepost.harness.kafka_code.coordinator.topic_ids import TopicIds
@@ -183,12 +183,12 @@ class KafkaCoordinator(GroupService):
         call = Call(MarkerRequest(transaction_version), partition, partial(_call_back, then, args))
         self._open(call, command | {"version": transaction_version})
 
-    def _verify(self, number: int) -> None:
-        call = self._calls[number]
-        request = call.request
-        assert isinstance(request, TxnOffsetCommitRequest)
-        producer = request.transactional_id, request.producer_id, request.producer_epoch, request.transaction_version
-        self._log.verify(OFFSETS_TOPIC, call.partition, *producer, self._on_verified, number)
+    def _verify(self, partition: int, producer: list[Any], api_version: int) -> None:
+        """Verify a transaction. producer: its transactional id, its id and its epoch."""
+        version = 2 if api_version >= SECOND_TRANSACTION_PROTOCOL else 1
+        name, producer_id, epoch = producer
+        arguments = OFFSETS_TOPIC, partition, name, producer_id, epoch, version
+        self._log.verify(*arguments, self._on_verified, self._command["call"])
 
     def _on_verified(self, error: str | None, guard: VerificationGuard | None, number: int) -> None:
         self._calls[number].guard = guard
@@ -232,8 +232,8 @@ class KafkaCoordinator(GroupService):
                     self._observe_state(self._shards[partition])
             case ["timer", key, delay_ms]:
                 self._cause = Cause(expiry=Expiry(key, delay_ms))
-            case ["verify"]:
-                self._verify(self._command["call"])
+            case ["verify", partition, *producer, api_version]:
+                self._verify(partition, producer, api_version)
             case ["load", partition]:
                 self._loads.begin(partition)
             case ["load-ended", *failure]:
@@ -252,9 +252,10 @@ class KafkaCoordinator(GroupService):
                 shard, producer_id, producer_epoch, Marker(commits, coordinator_epoch), version
             )
         else:
-            guard = call.guard if call else None
+            verified, records = rest
+            guard = self._calls[verified].guard if verified in self._calls else None
             transaction = TransactionalWrite(producer_id, producer_epoch, guard) if producer_id >= 0 else None
-            error = self._appends.records(shard, [written_record(one, self._ids) for one in rest[0]], transaction)
+            error = self._appends.records(shard, [written_record(one, self._ids) for one in records], transaction)
         if error is not None:
             self._cause = self._cause._replace(is_undo=True)
         return error or shard.end_offset

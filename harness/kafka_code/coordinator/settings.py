@@ -35,6 +35,7 @@ def start_command(node: Node, config: KafkaConfig, partitions: int) -> Command:
         "group.consumer.assignment.interval.ms": config.group_consumer_assignment_interval_us,
     }
     properties: dict[str, object] = {name: milliseconds(time_us) for name, time_us in times_us.items()}
+    properties["offsets.retention.minutes"] = 1  # `retentionMs` scales it
     properties["group.consumer.assignors"] = config.group_consumer_assignors
     properties["group.consumer.max.size"] = config.group_consumer_max_size
     properties["group.consumer.migration.policy"] = config.group_consumer_migration_policy

@@ -172,7 +172,7 @@ def _failed_joins(history: _History) -> Iterator[Act]:
 
 
 def _late_heartbeats(history: _History) -> Iterator[Act]:
-    """A request that a newer one of its member has overtaken changes the group."""
+    """A request that a newer one of its member has overtaken changes the group, until that member revokes."""
     newest: dict[tuple[str, str], int] = {}
     for request in history.all(ev.GroupRequest):
         if request.sequence is None or not request.member:
@@ -182,7 +182,9 @@ def _late_heartbeats(history: _History) -> Iterator[Act]:
             continue
         effect = history.following(request, ev.ConsumerGroupChanged, ev.MemberRefused, key=request.key)
         if effect is not None and effect.time_us == request.time_us:
-            yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key)
+            later = history.later(effect.index, ev.ConsumerRebalanced, key=request.key)
+            ends = (one.time_us for one in later if one.member == request.member and one.how != "assigned")
+            yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key, next(ends, None))
 
 
 def _late_commits(history: _History) -> Iterator[Act]:

@@ -48,5 +48,5 @@ def _why_model_is_needed(spec: RunSpec, part: Part) -> str | None:
     if part is Part.COORDINATOR and uses_share_groups(spec):
         return "the workload has share groups, which need the simulated group coordinator"
     if part is Part.COORDINATOR and spec.coordinator_hash == MASKED:
-        return "the run puts groups into other partitions than Kafka's group coordinator does"
+        return 'without "coordinator_hash": "absolute", the stored run has other partitions than Kafka\'s coordinator'
     return None

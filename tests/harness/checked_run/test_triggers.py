@@ -53,6 +53,7 @@ def test_a_known_harm_brings_other_violations_of_its_group_with_it():
         (1, {}, None),
         (1, {(RULE, "billing"): (FLAW,)}, (FLAW,)),
         (1, {(RULE, "billing"): ("KAFKA-19233",)}, None),
+        (1, {(RULE, "audit"): (FLAW,)}, None),
         (1, {("AtMostOnceOwner", "billing"): (FLAW,)}, None),
     ],
 )

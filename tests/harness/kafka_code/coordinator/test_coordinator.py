@@ -177,3 +177,25 @@ def test_a_patch_adds_this_part_and_is_blamed_although_a_known_flaw_breaks_the_s
     spec = RunSpec(1).with_kafka_code("classes", "4.3.0")
     assert spec.kafka_code.parts == (Part.CONTROLLER, Part.COORDINATOR)
     assert SpecRun(replace(spec, workload_kind="share")).spec.kafka_code.parts == (Part.CONTROLLER,)
+
+
+def test_a_clock_that_goes_back_to_before_the_run_causes_no_exception(fencepost):
+    with_coordinator(RunSpec(1))
+    skew = "--fault=clock-skew brokers 1,2,3 by -10s at 2s for 3s"
+    code, out = fencepost("run", "--duration=6s", "--kafka-code=4.3.0", "--kafka-parts=coordinator", skew, "--verbose")
+    assert (code, "Exception" in out) == (0, False), out
+
+
+def test_a_setting_that_kafka_refuses_gets_one_line(fencepost):
+    with_coordinator(RunSpec(1))
+    setting = "--broker-property=group.consumer.assignors=com.example.Own,uniform"
+    code, out = fencepost("run", "--duration=3s", "--kafka-code=4.3.0", "--kafka-parts=coordinator", setting)
+    assert (code, "refuses a setting" in out) == (2, True), out
+
+
+@pytest.mark.conformance
+def test_a_renamed_timer_is_unknown(fencepost):
+    build(("GroupMetadataManager", 6227, '"session-timeout-"', '"member-session-"'), **OF_GROUPS)
+    protocol, pause = "--consumer-property=group.protocol=consumer", "--fault=pause clients at 1500ms for 4s"
+    code, out = fencepost("run", "--duration=6s", protocol, pause, *PATCH)
+    assert (code, "the unknown timer member-session-" in out) == (2, True), out
