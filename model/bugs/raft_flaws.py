@@ -38,6 +38,13 @@ class StaysUnattachedToItsLeader(RaftReplica):
         return False
 
 
+class ExpectsOnlyVoters(RaftReplica):
+    """A leader throws if the sender of a response to BeginQuorumEpoch is not a voter."""
+
+    def ignores_removed_voter(self) -> bool:
+        return False
+
+
 _DYNAMIC = (("fencepost.quorum.dynamic", "true"),)
 _VOTER_CHANGES = ("add-controller", "remove-controller")
 
@@ -113,5 +120,21 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ANY_DYNAMIC_QUORUM,
         harm="a new node that has lost power exits when it starts again",
         workaround="start it again; if it keeps exiting, restart the active controller first",
+    ),
+    KnownBug(
+        "REMOVED-VOTER-ANSWERS",
+        "kraft",
+        "The active controller exits if a voter that it has just removed answers BeginQuorumEpoch. A leader repeats "
+        "that request to a slow voter, and expects only voters to answer. Finding this needs the faults add-controller "
+        "and remove-controller.",
+        "LeaderState.addAcknowledgementFrom in 4.3.0; JIRA was not searched",
+        ("NoIllegalState",),
+        (ExpectsOnlyVoters,),
+        kafka_config=_DYNAMIC,
+        faults=_VOTER_CHANGES,
+        releases=Affected(first="4.0", read=("4.0.0", "4.3.0", "4.4.0"), note="Real 4.4.0 has exited so once."),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="the active controller exits during the removal of a slow voter",
+        workaround="stop a controller before you remove it, if the other voters are a majority",
     ),
 )

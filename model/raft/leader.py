@@ -202,8 +202,19 @@ class LeaderRole(ElectionRole):
             if not is_fetching or not self.node.simulation.takes_shortcuts:
                 voter = self._voter(node_id)
                 request = messages.BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
-                self._ask_voter(voter, request, self._on_quorum_response)
+                self._ask_voter(voter, request, self._on_acknowledgement, node_id)
         self._begin_epoch.reset(period_us)
+
+    def _on_acknowledgement(self, response: messages.QuorumEpochResponse | None, node_id: int) -> None:
+        is_current = response is not None and response.error is None and response.leader_epoch == self.epoch
+        if is_current and self.state == LEADER and node_id not in self.voters and not self.ignores_removed_voter():
+            self._fail(f"node {node_id} has acknowledged its epoch, but is no longer a voter")
+        else:
+            self._on_quorum_response(response)
+
+    def ignores_removed_voter(self) -> bool:
+        """Return whether a leader ignores a response to BeginQuorumEpoch from a voter that it has removed since."""
+        return True
 
     # --- CheckQuorum ----------------------------------------------------------------------------------------------
 

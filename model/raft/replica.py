@@ -9,7 +9,7 @@ The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only P
   A voter with a wrong clock still gets it, because any message makes it notice that its timers have expired.
 - A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process.
   Kafka does not (RAFT-UNSYNCED-START).
-- It has fixes that Kafka lacks for MISSED-VOTERS, ONLY-VOTER-UNSYNCED, REMOVED-CANDIDATE and STORED-LEADER-UNKNOWN.
+- It has fixes that Kafka lacks for the flaws in `model.bugs.raft_flaws`.
 - A listener gets the local snapshot at the start, before the high watermark is known. This is safe because a snapshot
   contains only committed records.
 - Mixed versions of Vote and KIP-1166 are not modelled. Cluster ids are compared in `model.procedures.nodes`.

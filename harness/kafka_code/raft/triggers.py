@@ -12,7 +12,7 @@ from fencepost.model.raft.base import LEADER, UNATTACHED
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _MISSED, _UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-VOTER-AWAY"
-_CANDIDATE, _STORED_LEADER = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN"
+_CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN", "REMOVED-VOTER-ANSWERS"
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
 
 
@@ -22,6 +22,7 @@ class _Process:
 
     read_to: the highest log end before a truncation. Kafka looks for voter sets only after it.
     request, removal: the numbers of its latest request to remove a voter, and of the one that has removed itself.
+    removed: the voters that it has removed as their leader.
     """
 
     role: ev.RaftState | None = None
@@ -30,6 +31,7 @@ class _Process:
     request: int | None = None
     removal: int | None = None
     is_removal_expired: bool = False
+    removed: frozenset[int] = frozenset()
 
     @property
     def leads(self) -> bool:
@@ -81,7 +83,7 @@ class _Scan:
         process = self._processes[node]
         match event:
             case ev.NodeStarted():
-                self._end(event, node, _CANDIDATE, _STORED_LEADER)
+                self._end(event, node, _CANDIDATE, _STORED_LEADER, _ANSWERS)
             case ev.NodeStopped():
                 self._processes[node] = _Process()
                 self._end(event, node, _AWAY, _STAYS)
@@ -163,6 +165,8 @@ class _Scan:
     def _on_voters(self, event: ev.RaftVoters, node: int) -> None:
         process, before = self._processes[node], self._voters.get(node)
         self._voters[node] = event
+        if process.leads and before is not None:
+            process.removed |= {voter[0] for voter in before.voters} - {voter[0] for voter in event.voters}
         if _is_voter(event):
             self._end(event, node, _NEEDED)
         elif before is not None and _is_voter(before) and event.offset > self._committed_voters_offset:
@@ -186,6 +190,8 @@ class _Scan:
             self._lasting[_CANDIDATE, node] = event.time_us
         elif role and role.state == UNATTACHED and role.leader is not None and "to be Follower" in event.reason:
             self._lasting[_STORED_LEADER, node] = event.time_us
+        elif any(event.reason.endswith(f"from non-voter {one}") for one in self._processes[node].removed):
+            self._lasting[_ANSWERS, node] = event.time_us
 
 
 def _is_voter(event: ev.RaftVoters) -> bool:

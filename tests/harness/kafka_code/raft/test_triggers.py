@@ -89,6 +89,16 @@ def test_a_removed_leader_is_needed_until_the_commit_and_then_stays_only_after_a
     assert triggers(history) == {"REMOVED-LEADER-NEEDED": True, **stays}
 
 
+@pytest.mark.parametrize(("sender", "expected"), [(3, {"REMOVED-VOTER-ANSWERS": False}), (2, {})])
+def test_an_unexpected_acknowledgement_is_known_only_from_a_voter_that_the_leader_has_removed(sender, expected):
+    history = WrittenHistory()
+    history.state(1, "leader", 1)
+    voters(history, 1, (1, 2, 3), 2)
+    voters(history, 1, (1, 2), 5)
+    history.observe("raft-fatal", 1, {"reason": f"acknowledgement from non-voter {sender}"}, leader_epoch=1)
+    assert triggers(history) == expected
+
+
 @pytest.mark.parametrize(
     ("state", "reason", "expected"),
     [
