@@ -193,7 +193,7 @@ class PartitionIsr(PartitionCore):
     def maybe_advance_high_watermark(self) -> None:
         """Advance the high watermark to the lowest end offset among the replicas that it waits for."""
         log = self.log
-        candidate = min(log.blocked[0].from_offset, log.end_offset) if log.blocked else log.end_offset
+        candidate = min(log.end_offset, *(sync.from_offset for sync in log.blocked)) if log.blocked else log.end_offset
         if self.high_watermark >= candidate or self.role != LEADER:
             return
         for replica, follower in self.followers.items():

@@ -63,6 +63,21 @@ def test_a_power_loss_may_take_an_append_whose_sync_is_stalled_unless_it_was_com
     assert "SyncedRecordsSurvive" in broken(run(spec))
 
 
+def test_a_new_leader_commits_nothing_of_a_fetch_with_two_epochs_before_its_sync():
+    """Broker 3 fetches the offsets from 10 on at once. The new epoch among them blocks its log first."""
+    faults = [
+        *(fault("link", 2000, node=3, duration="700ms", other=f"node {other}") for other in (1, 2)),
+        fault("shutdown", 2200, duration="3s"),
+        fault("stalled-disk", 2600, node=3, duration="3s"),
+        fault("shutdown", 3100, node=2),
+    ]
+    workload = [create(flush_messages="1", min_insync_replicas="1"), writes(1000), writes(2050, acks=1, times=12)]
+    result = run(orders_spec(workload, faults, {"replica.lag.time.max.ms": "5000"}))
+    assert events(result, ev.LeaderStart, 3)[0].end_offset > 16
+    commits = [event for event in events(result, ev.HighWatermark, 3) if event.high_watermark > 10]
+    assert commits[0].time_us >= 5_600_000
+
+
 @pytest.mark.parametrize(("stalls", "lost_from"), [([], 10), ([fault("stalled-disk", 900)], 0)])
 def test_a_rolled_segment_is_synced_in_the_background(stalls, lost_from):
     result = run(orders_spec(SEGMENTS, [*stalls, fault("power-loss", 2000)]))
@@ -103,6 +118,17 @@ def test_damage_that_stays_on_a_follower_is_not_valid():
     result = damaged_run(node=3, asked=True)
     assert result.verdict == "unknown"
     assert "still has a corrupt batch" in result.evidence.reasons[0]
+
+
+@pytest.mark.parametrize(("times_ms", "verdict"), [([3560], "valid"), ([3560, 4200, 4900], "unknown")])
+def test_deleting_the_first_corrupt_batch_is_not_enough_if_there_are_several(times_ms, verdict):
+    damage = [fault("corrupted-record", time_ms, 3, duration="10ms", file="orders-0") for time_ms in times_ms]
+    offset = 2 if times_ms[1:] else 3
+    workload = [*SEGMENTS, at(5800, "delete-records", **ORDERS, offset=offset)]
+    spec = orders_spec(workload, [{**RESTART, "target": "node 3"}, *damage])
+    result = run(replace(spec, faults=[{**one, "asked": True} for one in spec.faults]))
+    assert events(result, ev.LogOpened, 3)[-1].corrupt_offset < offset
+    assert result.verdict == verdict
 
 
 def test_a_generated_fault_damages_only_what_recovery_checks():

@@ -221,9 +221,13 @@ class RequestedFaults(BaseChecker):
             if opened is None or opened.corrupt_offset is None:
                 continue
             log = self.state.ledger.of(opened).replica(opened.node)
-            if log.hosted and log.start <= opened.corrupt_offset < log.end:
+            is_deleted = opened.corrupt_offset < log.start
+            # The event shows only the first corrupt batch, so its deletion says nothing about those of other faults.
+            is_only = sum((other.nodes, other.log) == (fault.nodes, fault.log) for other in self._faults) == 1
+            if log.hosted and max(log.start, opened.corrupt_offset) < log.end and not (is_deleted and is_only):
+                has, where = ("may still have", "after") if is_deleted else ("still has", "at")
                 message = (
-                    f"broker {opened.node} still has a corrupt batch at offset {opened.corrupt_offset} of "
+                    f"broker {opened.node} {has} a corrupt batch {where} offset {opened.corrupt_offset} of "
                     f"{opened.key}, because Kafka's recovery skips that segment; reads fail there while it leads"
                 )
                 self.claims[ClaimId(ClaimKind.FAULT, str(fault.fault))].leave_open(Gap(GapKind.NOT_CHECKED, message))
