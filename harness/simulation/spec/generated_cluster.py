@@ -54,6 +54,7 @@ from fencepost.harness.simulation.spec.spec import (
     ON_ZOOKEEPER,
     RunSpec,
     config_of,
+    has_kafkas_coordinator,
     has_role_episodes,
     theme_in,
     uses_share_groups,
@@ -132,6 +133,8 @@ _OFFSETS_IN_ZOOKEEPER = {"offsets.storage": "zookeeper", "fencepost.offsets.zook
 _PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.strategy", "enable.auto.commit"
 #: The chance that a seed chooses the consumer protocol, and otherwise one of the classic assignors with these weights.
 _CONSUMER_PERCENT, _CLASSIC_PERCENT = 40, 45
+#: With Kafka's own coordinator, both of these chances, and that of compaction, because most of its code needs them.
+_WITH_COORDINATOR_PERCENT = 75
 _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
 #: In Kafka's times, because the profile shortens the settings of clients.
 _MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit.interval.ms": (1000, 20_000)}
@@ -282,7 +285,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     if not has_old_consumers:
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
         has_both_protocols = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
-        consumers, coordinators = _with_group_settings(spec.seed, has_both_protocols, consumers, fixed)
+        consumers, coordinators = _with_group_settings(spec, has_both_protocols, consumers, fixed)
         if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and consumers.keys() & {_PROTOCOL, _STRATEGY}:
             impatient = random_settings(Stream(spec.seed, "impatience"), IMPATIENT_CONSUMER_RANGES, 1)
             consumers |= {
@@ -329,7 +332,8 @@ def _server_settings(spec: RunSpec, rng: Stream, one_in: int, needed: dict[str, 
         # old session, so a timeout near the session timeout can restart all nodes for ever.
         servers.pop("initial.broker.registration.timeout.ms", None)
     compaction = Stream(spec.seed, "compaction")
-    if compaction.chance(1, _COMPACTS_ONE_IN):
+    chance = (_WITH_COORDINATOR_PERCENT, 100) if has_kafkas_coordinator(spec) else (1, _COMPACTS_ONE_IN)
+    if compaction.chance(*chance):
         servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
     return servers
 
@@ -397,7 +401,7 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
 
 
 def _with_group_settings(
-    seed: int, has_both_protocols: bool, consumers: Mapping[str, str], fixed: Mapping[str, str]
+    spec: RunSpec, has_both_protocols: bool, consumers: Mapping[str, str], fixed: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the generated settings of the consumers, and more of those of the brokers.
 
@@ -406,10 +410,10 @@ def _with_group_settings(
     consumers: the settings that the seed has chosen so far.
     fixed: those of the user and of the bugs.
     """
-    rng = Stream(seed, "group settings")
-    varies = varies_clients(seed)  # false for the one seed in five that repeats a single hand-written fault sequence
+    rng, percent = Stream(spec.seed, "group settings"), _WITH_COORDINATOR_PERCENT if has_kafkas_coordinator(spec) else 0
+    varies = varies_clients(spec.seed)  # false for the one seed in five that repeats a single written fault sequence
     may_be_new = varies and has_both_protocols and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
-    is_new = rng.chance(_CONSUMER_PERCENT, 100) and may_be_new
+    is_new = rng.chance(percent or _CONSUMER_PERCENT, 100) and may_be_new
     protocol = fixed.get(_PROTOCOL, CONSUMER if is_new else CLASSIC).lower()
     chosen, servers = {}, {}
     if protocol == CONSUMER:
@@ -417,7 +421,7 @@ def _with_group_settings(
         servers = random_values(rng, group_defaults(CONSUMER), 3)
         consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
     elif (
-        (rng.chance(_CLASSIC_PERCENT, 100) and varies)
+        (rng.chance(percent or _CLASSIC_PERCENT, 100) and varies)
         or _STRATEGY in fixed
         or fixed.get(_AUTO_COMMIT, "").lower() == "true"
     ):

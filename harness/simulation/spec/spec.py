@@ -359,6 +359,11 @@ def uses_transactions(spec: RunSpec) -> bool:
     return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
 
 
+def has_kafkas_coordinator(spec: RunSpec) -> bool:
+    """Return whether Kafka's own classes coordinate the groups."""
+    return spec.kafka_code is not None and Part.COORDINATOR in spec.kafka_code.parts
+
+
 def uses_share_groups(spec: RunSpec) -> bool:
     """Return whether the spec's workload has share groups, or will have them when it is generated."""
     if spec.workload is not None:
@@ -366,7 +371,7 @@ def uses_share_groups(spec: RunSpec) -> bool:
     if spec.workload_kind:
         return spec.workload_kind == SHARE
     is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
-    if spec.kafka_code is not None and Part.COORDINATOR in spec.kafka_code.parts:
+    if has_kafkas_coordinator(spec):
         return False
     return is_chosen and (spec.release is None or spec.release.has_share_groups)
 
