@@ -117,6 +117,20 @@ class SessionOnlyAfterWrite(ConsumerGroups):
         return False
 
 
+class LoadsGroupsSessionTimeout(ConsumerGroups):
+    """A new coordinator gives each member the session timeout of the consumer protocol."""
+
+    def loads_own_session_timeout(self) -> bool:
+        return False
+
+
+class KeepsTimersAtDowngrade(ConsumerGroups):
+    """The timers of classic members outlive their consumer group."""
+
+    def cancels_timers_at_downgrade(self) -> bool:
+        return False
+
+
 class UpgradeNeedsProtocol(ConsumerGroups):
     """An upgrade reads the name of the classic group's protocol, which only a generation with members has."""
 
@@ -387,12 +401,40 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.0",
             read=("4.3.0",),
-            note="The classes of 4.0.0 to 4.4.0 show it. A client that first gets its id with MEMBER_ID_REQUIRED joins "
+            note="The classes of 4.0.0 and 4.4.0 show it. A client that first gets its id with MEMBER_ID_REQUIRED joins "
             "again with that id, so it must also stop.",
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a classic member's join has timed out",
         workaround="move the leader of the group's partition of __consumer_offsets",
+    ),
+    KnownBug(
+        "LOAD-CHANGES-SESSION",
+        "kraft",
+        "After a failover, a classic member of a KIP-848 group has the group's session timeout until its next "
+        "request. A silent member is removed too early or too late.",
+        "GroupMetadataManager.onLoaded in 4.3.0; Jira was not searched",
+        ("NoEarlyTimeout",),
+        (LoadsGroupsSessionTimeout,),
+        also=("SilentMemberRemoved",),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", read=("4.3.0",), note="The classes of 4.0.0 and 4.4.0 show it."),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a classic member is expelled before its session ends, after a failover",
+        workaround="give classic members the session timeout of the group",
+    ),
+    KnownBug(
+        "DOWNGRADE-KEEPS-TIMER",
+        "kraft",
+        "A classic member is expelled although it has rejoined in time. Its timer outlives a downgrade, and acts after "
+        "the next upgrade.",
+        "GroupMetadataManager.convertToClassicGroup in 4.3.0; Jira was not searched",
+        ("NoEarlyTimeout",),
+        (KeepsTimersAtDowngrade,),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", read=("4.3.0",), note="The classes of 4.0.0 and 4.4.0 show it."),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a classic member is expelled if its group changes its protocol twice within max.poll.interval.ms",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",

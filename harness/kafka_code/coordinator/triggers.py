@@ -29,6 +29,8 @@ def coordinator_triggers(events: Sequence[Event], release: str) -> Iterable[Act]
         _early_upgrades,
         _conversions,
         _failed_joins,
+        _silence_after_loads,
+        _timers_of_former_groups,
         _late_heartbeats,
         _late_commits,
         _deposed_coordinators,
@@ -169,6 +171,30 @@ def _failed_joins(history: _History) -> Iterator[Act]:
             later = history.later(response.index, ev.ConsumerGroupChanged, node=node, key=group)
             ends = (one.time_us for one in later if one.why == "load" or change.member not in one.members)
             yield Act(response.time_us, "JOIN-WITHOUT-SESSION", group, next(ends, None))
+
+
+def _silence_after_loads(history: _History) -> Iterator[Act]:
+    """A classic member of a consumer group is loaded, and sends nothing until it is removed."""
+    for load in (one for one in history.all(ev.ConsumerGroupChanged) if one.why == "load"):
+        for member_id in (name for name, member in load.members.items() if member["protocol"] == "classic"):
+            later = history.later(load.index, ev.GroupRequest, ev.GroupMemberRemoved, node=load.node, key=load.key)
+            first = next((one for one in later if getattr(one, "member", None) == member_id), None)
+            if isinstance(first, ev.GroupMemberRemoved) and first.why == "session-timeout":
+                yield Act(load.time_us, "LOAD-CHANGES-SESSION", load.key, first.time_us)
+
+
+def _timers_of_former_groups(history: _History) -> Iterator[Act]:
+    """A classic member's timer expires in a consumer group that was downgraded while the timer ran."""
+    for expiry in history.all(ev.GroupMemberExpired):
+        if expiry.timer == "rebalance" and history.consumer_group(expiry) is not None:
+            changes = history.earlier(expiry.index, ev.ConsumerGroupChanged, node=expiry.node, key=expiry.key)
+            downgrade = next((one for one in changes if one.why == "downgrade"), None)
+            if (
+                downgrade
+                and expiry.member in downgrade.members
+                and expiry.time_us - downgrade.time_us < expiry.waited_us
+            ):
+                yield _at_once(expiry, "DOWNGRADE-KEEPS-TIMER")
 
 
 def _late_heartbeats(history: _History) -> Iterator[Act]:

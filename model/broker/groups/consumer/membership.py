@@ -210,23 +210,33 @@ class ConsumerMembership(ConsumerGroupStore):
 
         facts: for the history, the state of the classic group that replaces it, if one does.
         """
-        for session in group.sessions.values():
+        for member_id, session in group.sessions.items():
+            if session.rebalance_timer and group.members[member_id].classic and not self.cancels_timers_at_downgrade():
+                session.rebalance_timer = None
             session.end()
         del shard.consumer_groups[group.group_id]
         self._witness.consumer_group(shard, group, why, None, facts)
 
+    def cancels_timers_at_downgrade(self) -> bool:
+        """Return whether a downgrade ends the time that a classic member has to rejoin. In Kafka it runs on."""
+        return True
+
     # --- timers ---------------------------------------------------------------------------------------------------
 
-    def begin_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> Session:
-        """Start or renew the member's session."""
+    def begin_session(
+        self, shard: GroupPartition, group: ConsumerGroup, member_id: str, is_loaded: bool = False
+    ) -> Session:
+        """Start or renew the member's session. is_loaded: the member has just been read from the log."""
         session = group.sessions.get(member_id)
-        timeout_us = self._session_timeout_us(group, member_id)
+        timeout_us = self._session_timeout_us(group, member_id, is_loaded)
         if session is None:
             session = group.sessions[member_id] = Session()
             session.sequence = group.current[member_id].sequence
         if session.timer is None or timeout_us < session.timeout_us:
             cancel(session.timer)
             session.timer = self._node.schedule(timeout_us, self._check_session, shard, group, member_id)
+        if is_loaded and group.members[member_id].classic:
+            session.heard_us = self._node.now_us
         session.timeout_us = timeout_us
         session.deadline_us = self._node.now_us + timeout_us
         return session
@@ -239,10 +249,15 @@ class ConsumerMembership(ConsumerGroupStore):
             session.sequence = sequence
         return session
 
-    def _session_timeout_us(self, group: ConsumerGroup, member_id: str) -> int:
-        if classic := group.members[member_id].classic:
+    def _session_timeout_us(self, group: ConsumerGroup, member_id: str, is_loaded: bool) -> int:
+        classic = group.members[member_id].classic
+        if classic and (not is_loaded or self.loads_own_session_timeout()):
             return classic.session_timeout_us
         return self._settings.of(group.group_id).group_consumer_session_timeout_us
+
+    def loads_own_session_timeout(self) -> bool:
+        """Return whether a loaded classic member has its own session timeout. In Kafka it has the group's."""
+        return True
 
     def _check_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> None:
         session = group.sessions[member_id]
@@ -268,7 +283,12 @@ class ConsumerMembership(ConsumerGroupStore):
     def _on_rebalance_timeout(
         self, shard: GroupPartition, group: ConsumerGroup, member_id: str, since_us: int, timeout_us: int
     ) -> None:
-        if not self._expire(shard, group, member_id, "rebalance", since_us, timeout_us):
+        present = shard.consumer_groups.get(group.group_id)
+        if present is not group:  # The timer has outlived a downgrade. A join since the next upgrade cancels it.
+            current = present and present.current.get(member_id)
+            if present and current and current.epoch == current.previous_epoch:
+                self._expire(shard, present, member_id, "rebalance", since_us, timeout_us)
+        elif not self._expire(shard, group, member_id, "rebalance", since_us, timeout_us):
             group.sessions[member_id].rebalance_timer = self._node.schedule(
                 self._settings.of(group.group_id).group_consumer_heartbeat_interval_us,
                 self._on_rebalance_timeout,
@@ -296,7 +316,7 @@ class ConsumerMembership(ConsumerGroupStore):
             group.complete_members()
             self._witness.consumer_group(shard, group, "load", None)
             for member_id in group.members:
-                self.begin_session(shard, group, member_id)
+                self.begin_session(shard, group, member_id, is_loaded=True)
                 self.set_rebalance_timer(shard, group, member_id, self.is_revoking(group.current[member_id]))
 
     def is_revoking(self, current: records.CurrentAssignment) -> bool:
