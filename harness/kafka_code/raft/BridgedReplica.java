@@ -144,7 +144,7 @@ public final class BridgedReplica implements Bridged {
     private Void live(JsonNode settings) throws Exception {
         storage.open(settings.get("disk"), idOf(settings.get("own")), clock);
         client = newClient(settings);
-        client.register(implementation(RaftClient.Listener.class, (method, arguments) -> notify(arguments[0])));
+        client.register(implementation(RaftClient.Listener.class, (method, arguments) -> notify(method.getName(), arguments[0])));
         Map<Integer, InetSocketAddress> staticVoters = new HashMap<>();
         settings.get("staticVoters").forEach(voter -> staticVoters.put(idOf(voter), addressOf(voter)));
         client.initialize(staticVoters, storage.quorumState(), new Metrics(clock), implementation(ExternalKRaftMetrics.class, (method, arguments) -> null));
@@ -176,22 +176,28 @@ public final class BridgedReplica implements Bridged {
     }
 
     /** Reports a call of the listener, which stands for the controller and the broker's metadata loader. */
-    private Object notify(Object news) {
+    private Object notify(String method, Object news) {
         if (news instanceof LeaderAndEpoch leader) {
             report("leader_change", leader.leaderId().isPresent() ? leader.leaderId().getAsInt() : null, leader.epoch());
         } else if (news instanceof SnapshotReader<?> reader) {
             try (reader) {
-                if (reader.snapshotId().offset() > 0) report("load_snapshot", reader.snapshotId().offset(), reader.snapshotId().epoch());
+                if (reader.snapshotId().offset() == 0) return null;
+                List<Integer> images = new ArrayList<>();
+                // The loader does not read what it gets as the bootstrap snapshot.
+                if (!method.equals("handleLoadBootstrap")) reader.forEachRemaining(batch -> images.addAll(numbersIn(batch)));
+                report("load_snapshot", reader.lastContainedLogOffset() + 1, reader.lastContainedLogEpoch(), images);
             }
         } else if (news instanceof BatchReader<?> reader) {
-            List<long[]> ranges = new ArrayList<>();
+            List<Object> batches = new ArrayList<>();
             try (reader) {
-                reader.forEachRemaining(batch -> ranges.add(new long[] {batch.baseOffset(), batch.lastOffset() + 1}));
+                reader.forEachRemaining(batch -> batches.add(List.of(batch.baseOffset(), batch.lastOffset() + 1, batch.epoch(), numbersIn(batch))));
             }
-            if (!ranges.isEmpty()) report("commit", ranges);
+            if (!batches.isEmpty()) report("commit", batches);
         }
         return null;
     }
+
+    private static List<Integer> numbersIn(Batch<?> batch) { return batch.records().stream().map(one -> Integer.valueOf((String) one)).toList(); }
 
     /** Reports a write, and blocks until the simulated disk has synced it. */
     void sync(Object... effect) {
@@ -218,8 +224,19 @@ public final class BridgedReplica implements Bridged {
         }
         if (read(ROLE, client.quorum()) instanceof EpochState role && role != reportedRole) {
             reportedRole = role;
-            effects.add(List.of("role", role.name().toLowerCase(Locale.ROOT), BridgedStorage.describedElection(role.election())));
+            effects.add(List.of("role", nameOf(role), BridgedStorage.describedElection(role.election())));
         }
+    }
+
+    /** Kafka tells roles apart by their classes. Their `name` is only a label, which a patch may change. */
+    private static String nameOf(EpochState role) {
+        if (role instanceof LeaderState) return "leader";
+        if (role instanceof FollowerState) return "follower";
+        if (role instanceof CandidateState) return "candidate";
+        if (role instanceof ProspectiveState) return "prospective";
+        if (role instanceof UnattachedState) return "unattached";
+        if (role instanceof ResignedState) return "resigned";
+        throw new LinkageError("the simulation lacks the role " + role.getClass().getSimpleName());
     }
 
     void noteMisfit(Throwable e) { misfit = e; }

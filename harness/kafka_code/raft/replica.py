@@ -13,13 +13,7 @@ from fencepost.harness.kafka_code.findings import JavaException
 from fencepost.harness.kafka_code.mirroring import MirroredObject
 from fencepost.harness.kafka_code.raft.connections import Connections, bootstrap_hosts
 from fencepost.harness.kafka_code.raft.messages import REQUESTS, epoch_of, request_of, response_of
-from fencepost.harness.kafka_code.raft.storage import (
-    BridgedVoter,
-    Meanings,
-    StoredElection,
-    StoredSnapshot,
-    ends_batch,
-)
+from fencepost.harness.kafka_code.raft.storage import BridgedVoter, Meanings, StoredElection, ends_batch
 from fencepost.harness.kafka_code.raft.wording import RaftWording
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.composition import Composer
@@ -36,8 +30,8 @@ from fencepost.model.raft.snapshots import Snapshot
 from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership
 
 JAVA_CLASS = "org.apache.kafka.raft.BridgedReplica"
-#: Keeps Kafka's wall clock positive when a fault moves it back.
-_CLOCK_START_MS = 10**9
+#: A real date: it stays positive when a fault moves the clock back, and it overflows an int.
+_CLOCK_START_MS = 1_700_000_000_000
 #: Kafka's fetches wait 500 ms. A much shorter wait shows that the run has shortened times.
 _SHORTENED_FETCH_WAIT_US = 200_000
 _TIMES = (
@@ -370,14 +364,24 @@ class KafkaReplica(Replica):
 
     # --- the listeners --------------------------------------------------------------------------------------------
 
-    def _on_commit(self, ranges: Sequence[Sequence[int]]) -> None:
-        batches = tuple(batch for base, end in ranges for batch in self.log.read(base, end, end))
+    def _on_commit(self, given: Sequence[Sequence[Any]]) -> None:
+        """The listeners get the log's own objects, so Kafka's reader must have returned the same."""
+        log = self.log
+        batches: tuple[raft.RaftBatch, ...] = ()
+        for base, end, epoch, numbers in given:
+            stored = log.read(base, end, end) if log.start_offset <= base < end <= log.end_offset else ()
+            if not self._meanings.is_same_batch(stored, epoch, numbers):
+                self._fail(f"its listeners got other records than its log has at the offsets {base} to {end - 1}")
+                return
+            batches += stored
         for listener in self._listeners:
             listener.handle_commit(batches)
 
-    def _on_load_snapshot(self, end_offset: int, epoch: int) -> None:
+    def _on_load_snapshot(self, end_offset: int, epoch: int, images: Sequence[int]) -> None:
         snapshot = self.log.snapshots.get(raft.SnapshotId(end_offset, epoch))
-        assert isinstance(snapshot, StoredSnapshot)
+        if snapshot is None or snapshot.entries != self._meanings.entries(images):
+            self._fail(f"its listeners did not get the content of the snapshot that ends at offset {end_offset}")
+            return
         for listener in self._listeners:
             listener.handle_load_snapshot(snapshot.snapshot_id, snapshot.entries)
 

@@ -97,6 +97,16 @@ class Meanings:
             batches[-1].encoded = encoded
         return batches
 
+    def is_same_batch(self, stored: Sequence[RaftBatch], epoch: int, numbers: Sequence[int]) -> bool:
+        """Return whether these appends are what Kafka has read as one batch. A control batch has no numbers."""
+        if not stored or stored[0].epoch != epoch:
+            return False
+        records = [record for batch in stored for record in batch.records]
+        return not numbers or records == [self._records[number][1] for number in numbers]
+
+    def entries(self, images: Sequence[int]) -> tuple[Any, ...]:
+        return tuple(entry for number in images for entry in self._images[number])
+
     def _appends(self, content: Content) -> Iterator[tuple[Any, ...]]:
         if content[0][0] != "data":
             yield tuple(map(self._control_record, content))

@@ -32,7 +32,6 @@ _EFFECTS = {
     "role": "is {0} in epoch {1[1]}, with the leader {1[0]} and the vote {1[2]}",
     "leader_change": "tells its listeners of the leader {} in epoch {}",
     "load_snapshot": "gives its listeners the snapshot that ends at offset {}",
-    "commit": "gives its listeners the offsets {}",
     "send": "sends {2[0]}Request{2[2]} to {1}",
     "respond": "answers with {1[0]}Response{1[2]}",
 }
@@ -63,4 +62,7 @@ def _effect_words(name: str, *values: Sequence[Any]) -> str:
         return f"has the voters {[voter[0] for voter in values[0]]}"
     if name == "appended":
         return "appends " + ", ".join(f"offset {base} of epoch {epoch}" for _, base, epoch, _ in values[0])
+    if name == "commit":
+        batches = (f"offsets {base} to {end - 1} of epoch {epoch} {numbers}" for base, end, epoch, numbers in values[0])
+        return "gives its listeners " + ", ".join(batches)
     return _EFFECTS[name].format(*values)

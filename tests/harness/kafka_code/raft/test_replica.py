@@ -175,3 +175,34 @@ def test_a_patch_of_raft_adds_that_part_and_is_blamed_although_a_known_flaw_brea
     assert code == 1, out
     assert "0 only triggered a known flaw, 1 broke a mechanism without one" in out
     assert re.search(r"first different decision.* baseline: syncs its log", out)
+
+
+def patched(edit, package="raft"):
+    build(edit, package=package, module="raft")
+    return run(snapshots().with_kafka_code("classes", baseline="4.3.0", parts="raft"))
+
+
+@pytest.mark.conformance
+@pytest.mark.usefixtures("fencepost")
+def test_a_reader_that_reorders_committed_records_ends_the_node():
+    result = patched(("RecordsIterator", 245, r"add\(", "add(0, "), "raft/internals")
+    assert result.verdict == "invalid"
+    assert any("got other records" in event.reason for event in result.events if event.f == "raft-fatal")
+
+
+@pytest.mark.conformance
+@pytest.mark.usefixtures("fencepost")
+def test_a_snapshot_that_is_given_as_the_bootstrap_snapshot_ends_the_node():
+    assert patched(("KafkaRaftClient", 4037, r"if \(", "if (!")).verdict == "invalid"
+
+
+@pytest.mark.conformance
+@pytest.mark.usefixtures("fencepost")
+def test_another_label_for_a_role_is_not_blamed():
+    assert patched(("LeaderState", 1142, "Leader", "Leading")).verdict != "invalid"
+
+
+def test_the_wall_clock_can_go_back_by_days():
+    data = {**SNAPSHOTS, "duration": "1s", "faults": ["clock-jump controllers by -200000s at 500ms"]}
+    result = run(with_raft(scenario_from_data(data, [], "CLOCK")))
+    assert not [event for event in result.events if event.f == "raft-fatal"]
