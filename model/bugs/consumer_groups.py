@@ -401,8 +401,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.0",
             read=("4.3.0",),
-            note="The classes of 4.0.0 and 4.4.0 show it. A client that first gets its id with MEMBER_ID_REQUIRED joins "
-            "again with that id, so it must also stop.",
+            note="The classes of 4.0.0 and 4.4.0 show it. A client that first gets its id with MEMBER_ID_REQUIRED "
+            "joins again with that id, so it must also stop.",
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a classic member's join has timed out",

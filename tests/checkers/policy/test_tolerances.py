@@ -824,6 +824,27 @@ def unregistered_broker(bug):
     return ends(history, 2 if bug == BESIDE else None)
 
 
+@scenario(causes.LEFT_MEMBER, "RequestAnswered")
+def sync_of_member_that_left(bug):
+    history = Cluster()
+    history.add(FAULT, "heal", value={})
+
+    def never_answered(request: int, member: str) -> None:
+        history.observe(
+            "group-request", 1, "g", {"request": request, "api": "sync", "member": member, "instance": None}
+        )
+
+    never_answered(1, "a")
+    if bug == BESIDE:
+        never_answered(2, "b")
+    removal = {"member": "a", "instance": None, "why": "left"}
+    history.observe("group-member-removed", 1, "g", removal, generation=1, coordinator_epoch=0)
+    if bug == AFTER:
+        never_answered(2, "a")
+    history.observe("request-unanswered", 1, None, {"request": "SyncGroupRequest", "from": 1001, "timed_out_us": 0})
+    return ends(history)
+
+
 @scenario(causes.MAJORITY_LOST, "MonotonicHighWatermark", "ElectionSafety")
 def majority_lost(bug):
     """Nothing has to recover without a quorum, but every rule of safety still holds."""

@@ -1,4 +1,4 @@
-"""The tolerances of the claims about a single controller and consistent metadata. Epoch fencing has none of its own."""
+"""The tolerances of the claims about a single controller and consistent metadata."""
 
 from typing import Any
 

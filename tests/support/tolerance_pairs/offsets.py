@@ -2,10 +2,14 @@
 
 from typing import Any
 
+from checked_history import results_of
+from coordinator_history import PLACE, Coordinator
 from partition_history import KEY, TOPIC, TOPIC_ID
 from tolerated_history import OFFSETS, SECOND, Cluster, checked
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
+from fencepost.checkers.kafka.offsets.generations import Generations
 from fencepost.checkers.policy import causes
 from fencepost.histories.event import INVOKE, OBSERVE, OK
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -229,3 +233,39 @@ def lagging_zookeeper_server(is_wrong):
     found = {"stores": {"kafka": {KEY: 7}, "zookeeper": {KEY: 5}}, "zxids": {KEY: 2 if is_wrong else 1}}
     history.asks("fetch-offsets", "g", {"require_stable": True}, OK, found)
     return checked(history.header, history.events, "offset-owners")
+
+
+# --- writes that wait in a batch --------------------------------------------------------------------------------------
+
+
+def commit_across_a_rebalance(is_wrong: bool) -> Coordinator:
+    history = Coordinator()
+    history.begin(1)
+    decided_us = history.now_us
+    history.remove("old", "left")
+    history.begin(2, "new")
+    history.commit(1, batched_us=history.now_us + 1 if is_wrong else decided_us)
+    return history
+
+
+@pair(causes.NOT_OBSERVED, "CommittedOffsetNeverOverwrittenByStaleGeneration")
+def commit_of_a_member_that_left_during_its_batch(is_wrong):
+    """Outside: the coordinator decided after the rebalance."""
+    history = commit_across_a_rebalance(is_wrong)
+    return results_of(history.header, history.recorder.events, Generations)
+
+
+@pair(causes.NOT_OBSERVED, "NoStaleAuthority")
+def commit_of_a_generation_that_ended_during_its_batch(is_wrong):
+    """Outside: the coordinator decided after the rebalance."""
+    history = commit_across_a_rebalance(is_wrong)
+    return results_of(history.header, history.recorder.events, ClientEpochs)
+
+
+@pair(causes.NOT_OBSERVED, "OffsetInUseNeverExpires")
+def tombstone_of_a_group_that_was_joined_during_its_batch(is_wrong):
+    """Outside: the coordinator decided after the join."""
+    history = Coordinator()
+    history.begin(1)
+    history.decide("offset-expired", 1, of=None, **PLACE, batched_us=history.now_us + is_wrong)
+    return results_of(history.header, history.recorder.events, Generations)
