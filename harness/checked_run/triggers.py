@@ -9,6 +9,7 @@ from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import Poll
 from fencepost.model.bugs.catalogue import is_known_for
 from fencepost.model.bugs.released import flaws_of
 
@@ -35,7 +36,7 @@ def explained_by(
     A trigger counts only if a violation after it is a harm for which its flaw is known. That harm can then bring
     violations of other rules with it.
     """
-    keys = {event.index: event.key for event in events} if acts else {}
+    keys = {event.index: event.group if isinstance(event, Poll) else event.key for event in events} if acts else {}
     before = [(one, [act for act in acts if _precedes(act, one, keys)]) for one in violations]
     harmful = {act for one, earlier in before for act in earlier if is_known_for(act.flaw, one.rule)}
     flaws: dict[Subject, list[list[str]]] = {}

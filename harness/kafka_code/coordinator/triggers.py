@@ -128,10 +128,15 @@ def _early_upgrades(history: _History) -> Iterator[Act]:
             if "join" in apis and history.consumer_group(event) is None:
                 upgrades.add(event.index)
         elif isinstance(event, ev.GroupResponse) and exchanges.answered.index in upgrades:
-            # The rule blames the client's operation, which ends a little later.
-            ends = (one for one in history.later(event.index, ev.KafkaOperation, key=event.key) if one.error)
+            # The rule blames the consumer's operation, which fails a little later.
+            ends = (one for one in history.later(event.index, ev.KafkaOperation) if _fails_with(one, event))
             if event.error == errors.UNKNOWN_SERVER_ERROR:
                 yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, next(ends, event).time_us)
+
+
+def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> bool:
+    group = operation.group if isinstance(operation, ev.Poll) else operation.key
+    return (group, operation.error) == (response.key, response.error)
 
 
 def _conversions(history: _History) -> Iterator[Act]:

@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from partition_history import INFO, PartitionHistory
 
 from fencepost.harness.checked_run.questions import triggered_flaws as question
 from fencepost.harness.checked_run.triggers import explained_by
@@ -38,6 +39,14 @@ def test_a_known_harm_after_the_trigger_is_explained(time_us):
 )
 def test_anything_else_is_not(violations):
     assert explained_by([TRIGGER], violations, []) == {}
+
+
+@pytest.mark.parametrize(("group", "is_explained"), [("billing", True), ("audit", False)])
+def test_a_poll_belongs_to_its_group(group, is_explained):
+    history = PartitionHistory()
+    poll = history.add(INFO, "poll", value={"group": group})
+    failure = ReportedViolation(RULE, "checker", "message", 100, events=(poll.index,))
+    assert bool(explained_by([TRIGGER], [failure], history.events)) == is_explained
 
 
 def test_a_known_harm_brings_other_violations_of_its_group_with_it():
