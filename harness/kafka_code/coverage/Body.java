@@ -81,7 +81,7 @@ final class Body {
     }
 
     String lambdaText(int at) {
-        return lambdas.containsKey(at) ? lambdas.get(at).exactText() : "";
+        return lambdas.containsKey(at) ? lambdas.get(at).method.desc + lambdas.get(at).exactText() : "";
     }
 
     private void addCases(Map<String, Integer> targets, int at, List<Integer> keys, List<LabelNode> labels, LabelNode otherwise) {
@@ -155,8 +155,12 @@ final class Body {
             boolean isVirtual = node.getOpcode() == INVOKEVIRTUAL || node.getOpcode() == INVOKEINTERFACE;
             return (isVirtual && OF_OBJECT.contains(call.name + call.desc) ? "" : opcode + call.owner) + "." + call.name + call.desc;
         }
-        if (node instanceof InvokeDynamicInsnNode site)
-            return site.bsm.getName() + " " + site.name + site.desc + Stream.of(site.bsmArgs).map(one -> argument(at, one)).toList();
+        if (node instanceof InvokeDynamicInsnNode site) {
+            List<String> arguments = Stream.of(site.bsmArgs).map(one -> argument(at, one)).toList();
+            // What a lambda captures is compared where it is loaded, and where the lambda uses it.
+            String signature = lambdas.containsKey(at) ? site.desc.substring(site.desc.indexOf(')')) : site.desc;
+            return site.bsm.getName() + " " + site.name + signature + arguments;
+        }
         if (node instanceof LdcInsnNode constant) return opcode + constant.cst.getClass().getSimpleName() + " " + constant.cst;
         if (node instanceof TypeInsnNode typed) return opcode + typed.desc;
         if (node instanceof IntInsnNode number) return opcode + number.operand;
@@ -171,6 +175,6 @@ final class Body {
         if (target == null || !isLambda(target))
             return (OF_OBJECT.contains(handle.getName() + handle.getDesc()) ? "" : handle.getOwner()) + "." + handle.getName() + handle.getDesc();
         lambdas.put(at, new Body(build, type, target));
-        return "lambda" + handle.getDesc();
+        return "lambda";
     }
 }

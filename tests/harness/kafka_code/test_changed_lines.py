@@ -29,6 +29,11 @@ METHODS = {
     ],
     "widerBlock": ["?if (a > 0) {", " b++;", "-}", "?b *= 2;", "+}", "?return b;"],
     "lambdaBody": [" list.removeIf(x ->", "-!x > 1);", "+!x > 2);", " return 0;"],
+    "newCapture": [
+        *("?list.removeIf(x -> {", "?if (x == a) return true;", "+!if (x == b) return true;", " total++;"),
+        *(" return false; });", " return 0;"),
+    ],
+    "otherCapture": ["?list.removeIf(x -> {", "-!return x == a;", "+!return x == b && x != a;", " });", " return 0;"],
     "newLambda": ["+!list.removeIf(x -> x == 7);", " list.removeIf(x ->", " x == 8);", " return 0;"],
     "enumCase": [
         "?switch (Kind.values()[a]) {",
