@@ -320,7 +320,7 @@ class Replication(BaseChecker):
         if not theirs.hosted:
             self.withdraw(rule, NOT_OBSERVED)
             return
-        if (theirs.deleted and self._is_replaced(partition, leader)) or self._is_exempt(rule, leader, theirs):
+        if self._begins_again(partition, leader, theirs) or self._is_exempt(rule, leader, theirs):
             self.withdraw(rule, NOT_YET_DUE)
             return
         offset, cause = _difference(partition, ours, theirs, end)
@@ -351,10 +351,13 @@ class Replication(BaseChecker):
             details=Details(nodes=(member,)),
         )
 
-    def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:
-        """Whether the controller has committed a newer leader epoch."""
+    def _begins_again(self, partition: PartitionLedger, leader: LeaderView, member: ReplicaLog) -> bool:
+        """Whether a replaced leader lists a replica that was reassigned since."""
         state = self.state.metadata.partitions.get(partition.name)
-        return state is not None and leader.epoch < state.leader_epoch
+        if state is None or leader.epoch >= state.leader_epoch:
+            return False
+        # A broker that was down deletes the log when it starts, without a report.
+        return member.deleted or (member.node in state.adding and member.node not in state.isr)
 
     def _is_exempt(self, rule: Rule, leader: LeaderView, member: ReplicaLog) -> bool:
         if not member.outstanding:

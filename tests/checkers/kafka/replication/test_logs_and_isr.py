@@ -126,6 +126,15 @@ def test_a_replaced_leader_may_list_a_replica_that_was_deleted_and_begins_again(
     assert ("WeakIsr" in history.rules()) is not replaced
 
 
+@pytest.mark.parametrize(("adding", "isr", "is_wrong"), [([3], (2,), False), ([], (2,), True), ([3], (2, 3), True)])
+def test_so_may_it_if_the_replica_was_deleted_by_a_restart(adding: list[int], isr: tuple[int], is_wrong: bool) -> None:
+    history = led()
+    history.commit(history.change(isr, 2, adding_replicas=adding))
+    history.opened(3, 0)
+    history.reaches(1, 0, 2, (1, 2, 3))
+    assert ("WeakIsr" in history.rules()) is is_wrong
+
+
 # --- the exemption after a disk fault ---------------------------------------------------------------------------------
 
 
