@@ -73,7 +73,7 @@ def fencepost(tmp_path, monkeypatch, capsys):
         return code, " ".join((out + error).split())
 
     yield in_one_line
-    for (_, edition, _, measured, _), running in jvm._RUNNING.items():
+    for (_, edition, _, measured, *_), running in jvm._RUNNING.items():
         if edition or measured:
             running.close()
 
