@@ -27,9 +27,9 @@ def test_about_two_in_five_generated_kraft_clusters_have_transactions():
     def share(**fields) -> int:
         return sum(uses_transactions(RunSpec(seed, **fields)) for seed in range(500))
 
-    # Seeds with the producer's theme come on top of two in five, or one in five.
-    assert share(draws_cluster=True) == 217
-    assert share(draws_cluster=True, mode="zk") == 123
+    # Seeds with the producer's theme, and some with role episodes, come on top of two in five, or one in five.
+    assert share(draws_cluster=True) == 230
+    assert share(draws_cluster=True, mode="zk") == 151
     assert share() == share(draws_cluster=True, workload_kind="plain") == 0
     assert share(mode="zk", workload_kind="transactions") == 500
     assert share(workload=[], workload_kind="transactions") == 0
