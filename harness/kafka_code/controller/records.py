@@ -21,7 +21,7 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.placement import Placement
 
 #: How many partitions a controller can see, deleted ones included, if brokers have several log directories.
-MOST_PARTITIONS = 256
+MOST_PARTITIONS = 1024
 RECOVERY_STATES = {None: -1, RECOVERED: 0, RECOVERING: 1}
 RESOURCE_TYPES = {"topic": 2, "broker": 4, "group": 32}
 _CHANGES = {None: 0, True: 1, False: -1}
