@@ -173,15 +173,15 @@ def add_episodes(
     rng, timing = opening.rng, opening.timing
     last_us = timing.end_us - (timing.end_us - timing.begin_us) // 5
     for turn in turns:
-        trial, brokers = opening.continued(), rng.shuffled(opening.brokers)[:replicas]
+        draft, brokers = opening.continued(), rng.shuffled(opening.brokers)[:replicas]
         changes = changes_of(brokers)
         roles = [partition for partition in timing.partitions if rng.chance(2, 3)]
         holder = (
-            BrokerHolder(trial, clients, brokers, roles, changes.partitions)
+            BrokerHolder(draft, clients, brokers, roles, changes.partitions)
             if turn.is_of_broker
-            else QuorumHolder(trial, clients, brokers, changes_voters)
+            else QuorumHolder(draft, clients, brokers, changes_voters)
         )
-        add_episode(trial, turn.episode, holder, changes)
-        if trial.now_us > last_us:
+        add_episode(draft, turn.episode, holder, changes)
+        if draft.now_us > last_us:
             return
-        opening.adopt(trial)
+        opening.adopt(draft)

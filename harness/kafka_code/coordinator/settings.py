@@ -1,4 +1,4 @@
-"""What Kafka's coordinator is told of its broker's properties and metadata."""
+"""The broker's properties and metadata, as Kafka's coordinator receives them."""
 
 from collections.abc import Iterator
 from typing import Any

@@ -174,7 +174,7 @@ SINGLE_COPY_VALUES: Mapping[str, Values] = dict.fromkeys(
 )
 #: The brokers look at their logs so often that a change of any of `DYNAMIC_VALUES` has an effect.
 LOG_TASK_RANGES: Ranges = {**SEGMENT_RANGES, **COMPACTION_RANGES, "log.flush.scheduler.interval.ms": (100, 3000)}
-#: A node that is away for a moment falls behind the start of the metadata log, or of ZooKeeper's.
+#: A node that is briefly unavailable falls behind the start of the metadata log, or of ZooKeeper's.
 SNAPSHOT_RANGES: Ranges = {
     "metadata.log.max.record.bytes.between.snapshots": (10 * BYTES_PER_RECORD, 80 * BYTES_PER_RECORD)
 }

@@ -1,6 +1,6 @@
 """The clients' part in role episodes (see `nemesis.generators.role_episodes`).
 
-Each kind of object has a life (`life_cycles`) that begins before the episode's node leaves, and ends while it is away.
+Each kind of object has a life (`life_cycles`) that begins before the episode's node leaves, and ends before it returns.
 Often the next life begins then, under the same name.
 """
 

@@ -51,13 +51,13 @@ class Opening:
 
     def continued(self) -> "Opening":
         """Return a copy, to try what may not fit into the run. It shares the random numbers."""
-        trial = copy(self)
-        trial.faults, trial.operations = list(self.faults), list(self.operations)
-        return trial
+        draft = copy(self)
+        draft.faults, draft.operations = list(self.faults), list(self.operations)
+        return draft
 
-    def adopt(self, trial: "Opening") -> None:
+    def adopt(self, draft: "Opening") -> None:
         """Keep what was added to a copy."""
-        self.now_us, self.faults, self.operations = trial.now_us, trial.faults, trial.operations
+        self.now_us, self.faults, self.operations = draft.now_us, draft.faults, draft.operations
 
     def hold(
         self,
