@@ -14,6 +14,7 @@ import org.jacoco.report.html.HTMLFormatter;
  * Writes JaCoCo's data and HTML into a folder. The arguments are that folder, a title, and the folder with the sources.
  *
  * <p>The input has the class path, then a row for each class: its name, and its probes as {@link Agent} gives them.
+ * The output has a row for each package: its name, its branches that ran, and all its branches.
  */
 public final class Report {
     public static void main(String[] arguments) throws IOException {
@@ -36,7 +37,12 @@ public final class Report {
         }
         IReportVisitor html = new HTMLFormatter().createVisitor(new FileMultiReportOutput(folder));
         html.visitInfo(List.of(), store.getContents());
-        html.visitBundle(coverage.getBundle(arguments[1]), new DirectorySourceFileLocator(new File(arguments[2]), "UTF-8", 4));
+        IBundleCoverage bundle = coverage.getBundle(arguments[1]);
+        html.visitBundle(bundle, new DirectorySourceFileLocator(new File(arguments[2]), "UTF-8", 4));
         html.visitEnd();
+        for (IPackageCoverage one : bundle.getPackages()) {
+            ICounter branches = one.getBranchCounter();
+            System.out.println(one.getName() + "/\t" + branches.getCoveredCount() + "\t" + branches.getTotalCount());
+        }
     }
 }

@@ -4,11 +4,12 @@ import os
 import re
 import tempfile
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from itertools import chain
 from pathlib import Path
 
 from fencepost.harness.java.distributions import kafka_sources
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.choice import KafkaCode, Part
 from fencepost.harness.kafka_code.class_files import classes_of, jars_of
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
@@ -31,8 +32,9 @@ def check_folder(folder: Path) -> None:
         raise InputError(f"--kafka-coverage {folder}: has other files, or cannot be written; give a new folder")
 
 
-def write_report(code: KafkaCode, packages: tuple[str, ...], hits: Hits, folder: Path) -> str:
-    """Write the report on these packages and the changed classes, and return a sentence on it. Raises InputError."""
+def write_report(code: KafkaCode, parts: Mapping[Part, tuple[str, ...]], hits: Hits, folder: Path) -> str:
+    """Write the report on the parts' packages and the changed classes, and return a sentence. Raises InputError."""
+    packages = tuple(chain.from_iterable(parts.values()))
     changed = {one.place.class_name for one in changes_of(code.build, code.baseline) if not one.is_removed}
     names = sorted(name for name in classes_of(code.build) if name.startswith(packages) or name in changed)
     probes = hits.to_data()
@@ -40,9 +42,17 @@ def write_report(code: KafkaCode, packages: tuple[str, ...], hits: Hits, folder:
     (folder / _MARK).touch()
     with tempfile.TemporaryDirectory() as sources:
         missing = _gather_sources(code, names, Path(sources))
-        run_tool("Report", rows, str(folder), code.build.words, sources, purpose=f"write the coverage into {folder}")
+        purpose = f"write the coverage into {folder}"
+        branches = run_tool("Report", rows, str(folder), code.build.words, sources, purpose=purpose)
+    shares = ", ".join(f"{part} {_percent_reached(branches, own)} %" for part, own in parts.items())
     lacks = f"; the source of {count(missing, 'file')} was not found" if missing else ""
-    return f"the coverage of Kafka's code is in {folder / 'index.html'}{lacks}"
+    return f"the coverage of Kafka's code is in {folder / 'index.html'}; branches reached: {shares}{lacks}"
+
+
+def _percent_reached(branches: str, packages: tuple[str, ...]) -> int:
+    """Return the share of these packages' branches that ran, rounded down. branches: the output of Report.java."""
+    rows = [row.split("\t") for row in branches.splitlines() if row.startswith(packages)]
+    return 100 * sum(int(reached) for _, reached, _ in rows) // sum(int(total) for *_, total in rows)
 
 
 def _gather_sources(code: KafkaCode, names: list[str], folder: Path) -> int:

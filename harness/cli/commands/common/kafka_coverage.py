@@ -14,12 +14,12 @@ def write_coverage(folder: Path | None, code: KafkaCode | None, probes: Iterable
         return
     from fencepost.harness.kafka_code.coverage.hits import Hits
     from fencepost.harness.kafka_code.coverage.report import write_report
-    from fencepost.harness.kafka_code.parts import packages_of
+    from fencepost.harness.kafka_code.parts import PARTS
 
     hits = Hits()
     for of_run in probes:
         hits.add(Hits.from_data(of_run))
     try:
-        remark(write_report(code, packages_of(code.parts), hits, folder))
+        remark(write_report(code, {part: PARTS[part].packages for part in code.parts}, hits, folder))
     except InputError as error:
         remark(str(error))
