@@ -32,7 +32,7 @@ class RaftWitness(StateWitness):
         self._has_new_role = False
         self._appended: list[RaftBatch] = []
         self._acknowledged_epoch = -1
-        node.send_witnesses[RaftFetchRequest] = self._record_acknowledgement
+        node.send_witnesses[RaftFetchRequest] = self._on_fetch
 
     def note_assignment(self, name: str) -> None:
         if name == "state":
@@ -88,7 +88,10 @@ class RaftWitness(StateWitness):
             self._node.observe_promise("vote", [response.leader_epoch, candidate], self._durable_election())
             self._node.observe("raft-vote-granted", None, {"candidate": candidate}, leader_epoch=response.leader_epoch)
 
-    def _record_acknowledgement(self, destination: int, request: RaftFetchRequest) -> None:
+    def _on_fetch(self, destination: int, request: RaftFetchRequest) -> None:
+        self.record_acknowledgement(request)
+
+    def record_acknowledgement(self, request: RaftFetchRequest) -> None:
         """Record what a voter's fetch acknowledges: once in each epoch, and whenever that is not durable."""
         replica, epoch = self._replica, request.current_leader_epoch
         if replica.is_voter or replica.may_join:

@@ -83,6 +83,8 @@ class KafkaReplica(Replica):
         self._wording = RaftWording()
         self._java = MirroredObject(JAVA_CLASS, node, self._wording)
         self._connections = Connections(self, self._take_response, self._on_busy_loop)
+        # A fetch can wait for its connection while the log is truncated, so it is recorded when Kafka makes it.
+        del node.send_witnesses[raft.RaftFetchRequest]
         self._us_per_ms = us_per_ms(config)
         self._listeners: list[RaftListener] = []
         self._requests = 0
@@ -238,7 +240,10 @@ class KafkaReplica(Replica):
         self._call(command, number, message and message.encoded, epoch is not None and epoch < self.epoch)
 
     def _on_send(self, number: int, host: str, described: Sequence[Any]) -> None:
-        self._connections.send(number, host, request_of(self, *described))
+        request = request_of(self, *described)
+        if isinstance(request, raft.RaftFetchRequest):
+            self.witness.record_acknowledgement(request)
+        self._connections.send(number, host, request)
 
     def _on_respond(self, number: int, described: Sequence[Any]) -> None:
         self._replies.pop(number)(response_of(self, *described))
