@@ -302,10 +302,16 @@ final class BridgedController implements Time, ConfigurationValidator {
     private Map<String, Object> alterConfig(JsonNode arguments) throws Exception {
         var type = ConfigResource.Type.valueOf(arguments.get("resource_type").asText().toUpperCase(Locale.ROOT));
         var resource = new ConfigResource(type, arguments.get("resource_name").asText());
-        String value = arguments.get("value").textValue();
-        var change = new AbstractMap.SimpleEntry<>(value == null ? OpType.DELETE : OpType.SET, value);
-        ControllerResult<Map<ConfigResource, ApiError>> result = call(
-            configuration, "incrementalAlterConfigs", Map.of(resource, Map.of(arguments.get("key").asText(), change)), false, true);
+        String key = arguments.get("key").asText(), value = arguments.get("value").textValue();
+        ControllerResult<Map<ConfigResource, ApiError>> result;
+        if (requests.isLegacy(resource)) {
+            var all = new TreeMap<>(configuration.getConfigs(resource));
+            all.compute(key, (name, former) -> value);
+            result = call(configuration, "legacyAlterConfigs", Map.of(resource, all), false, true);
+        } else {
+            var change = new AbstractMap.SimpleEntry<>(value == null ? OpType.DELETE : OpType.SET, value);
+            result = call(configuration, "incrementalAlterConfigs", Map.of(resource, Map.of(key, change)), false, true);
+        }
         return decided(result, result.response().get(resource).error().code(), null);
     }
 

@@ -2,6 +2,7 @@ package org.apache.kafka.controller;
 
 import java.util.*;
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.*;
 
 /**
@@ -47,6 +48,11 @@ final class BridgedRequests {
         request.topicPartitions().add(new ElectLeadersRequestData.TopicPartitions().setTopic(topic)
             .setPartitions(hasAdded ? List.of(BEFORE, partition, AFTER) : List.of(partition)));
         return request;
+    }
+
+    /** Every other change of a topic is an AlterConfigs with all its settings. For a broker, that would write each again. */
+    boolean isLegacy(ConfigResource resource) {
+        return resource.type() == ConfigResource.Type.TOPIC && !isNext(resource);
     }
 
     AlterPartitionResponseData.PartitionData ownAnswer(AlterPartitionResponseData response) {
