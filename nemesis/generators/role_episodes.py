@@ -90,9 +90,10 @@ def second_crash(opening: Opening, holder: Holder, changes: Changes) -> None:
         opening.inject(Fault(rng.weighted(_CRASHES), holder.restart_us, target=holder.target))
         opening.wait(0, holder.restart_us)
     # A start takes very different times, so this crash waits until the node copies a log.
-    copying = Trigger(holder.copies_at, delay_us=log_uniform(rng, _MILLISECOND_US, opening.beat_us), on=holder.target)
+    while_copying_us, afterwards_us = log_uniform(rng, _MILLISECOND_US, opening.beat_us), rng.below(2 * opening.beat_us)
+    copying = Trigger(holder.copies_at, delay_us=rng.choice((while_copying_us, afterwards_us)), on=holder.target)
     opening.inject(Fault(rng.weighted(_CRASHES), holder.restart_us, target=holder.target), copying)
-    opening.wait(1, holder.restart_us + 2 * holder.return_us)
+    opening.wait(2, holder.restart_us + 2 * holder.return_us)
     holder.take_role()
 
 

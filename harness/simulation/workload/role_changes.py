@@ -63,7 +63,7 @@ class RoleChanges:
     """The `Changes` of one episode.
 
     usual: the partitions of the ordinary load. number: makes its names and values unique.
-    replicas: those of its topic. The first gets settings of its own.
+    replicas: those of its topic. The first may get settings of its own.
     """
 
     def __init__(
@@ -92,7 +92,9 @@ class RoleChanges:
             number * _VALUES,
         )
         settings = SettingChanges(rng, spec.shape, phases(spec.mode, spec.duration_us, config, spec.shape))
-        self._settings = settings.of_broker(rng.weighted(((str(replicas[0]), 3), (ALL_BROKERS, 1))))
+        # Some of these refuse writes or delete records at once, and so hide what the episode does to a log.
+        owner = rng.weighted(((str(replicas[0]), 3), (ALL_BROKERS, 1), (None, 4)))
+        self._settings = settings.of_broker(owner) if owner else []
         lives = self._lives
         self._kinds = [
             kind for kind in (lives.acls, lives.quotas, lives.credentials, lives.offsets) if rng.chance(1, 2)

@@ -63,7 +63,7 @@ def test_a_correct_cluster_passes_them(mode):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("bug_id", ["GROUP-ELECTED-TWICE", "KAFKA-20734", "REVIVED-SETTING"])
+@pytest.mark.parametrize("bug_id", ["GROUP-ELECTED-TWICE", "KAFKA-20734", "REVIVED-SETTING", "INHERITED-LOG-START"])
 def test_they_find_a_flaw_that_reading_has_found(bug_id):
     bug = all_bugs()[bug_id]
     results = map(run, role_specs("kraft", 40, bugs=(bug_id,), workload_kind=bug.workload))
