@@ -91,6 +91,7 @@ class Op(_GivenFields):
     protocol: str | None = None
     assignor: str | None = None
     auto_commit: bool | None = None
+    by_regex: bool = False
     isolation_level: str | None = None
     second_consumer: bool = False
     max_bytes: int | None = None

@@ -1,7 +1,7 @@
 """The observations of group and transaction coordinators, and of consumers."""
 
 from collections.abc import Mapping, Sequence
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.vocabulary.declaration import (
@@ -135,7 +135,7 @@ class GroupHeartbeats(KeyedObservation, f="group-heartbeats", section=Section.GR
 
 
 class GroupMember(TypedDict):
-    """A member of a group of the consumer protocol."""
+    """A member of a group of the consumer protocol. With `awaits_matches`, `topics` lacks those of its regex."""
 
     epoch: int
     previous_epoch: int
@@ -146,6 +146,7 @@ class GroupMember(TypedDict):
     target: Sequence[str]
     assigned: Sequence[str]
     revoking: Sequence[str]
+    awaits_matches: NotRequired[bool]
 
 
 class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):

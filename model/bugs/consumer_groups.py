@@ -11,6 +11,7 @@ from fencepost.model.broker.groups.consumer_records import (
     UNREVOKED,
     ConsumerKey,
     CurrentAssignment,
+    MemberMetadata,
     SubscribedTopic,
 )
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
@@ -22,6 +23,7 @@ from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
 from fencepost.model.client.groups.membership import Membership
 from fencepost.model.client.groups.rebalancing_member import RebalancingMember
+from fencepost.model.protocol import patterns
 from fencepost.model.protocol.consumer_group import (
     STATIC_LEAVE_EPOCH,
     ConsumerGroupHeartbeatRequest,
@@ -101,6 +103,31 @@ class TimesLeftMember(ConsumerGroups):
 
     def is_revoking(self, current: CurrentAssignment) -> bool:
         return current.state == UNREVOKED
+
+
+class EmptyMatchKeepsTarget(ConsumerGroups):
+    """A regular expression that is new to the group starts an epoch only if it matches a topic."""
+
+    def needs_new_target(self, group: ConsumerGroup, member_id: str, before: MemberMetadata) -> bool:
+        member = group.members[member_id]
+        if not member.regex or sorted(before.topics) != sorted(member.topics):
+            return True
+        is_known = any(other.regex == member.regex for name, other in group.members.items() if name != member_id)
+        return is_known or any(patterns.matches(member.regex, topic) for topic in self._image.topics)
+
+
+class JoinKeepsRegex(ConsumerGroups):
+    """A join without a regular expression leaves that of its predecessor unchanged."""
+
+    def before_join(self, known: MemberMetadata) -> MemberMetadata:
+        return known
+
+
+class ClassicJoinKeepsRegex(ConsumerGroups):
+    """A classic member inherits the regular expression of the static member that it replaces."""
+
+    def regex_of_classic(self, known: MemberMetadata) -> str:
+        return known.regex
 
 
 class UpgradeKeepsAssignment(ConsumerGroups):
@@ -309,6 +336,20 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a static member downgrades its group",
     ),
     KnownBug(
+        "KAFKA-19720",
+        "kraft",
+        "A classic member that replaces a static KIP-848 member keeps its regular expression. It is given partitions "
+        "of topics that it does not subscribe to, and joins again without end.",
+        "PR apache/kafka#20626",
+        ("GroupResponseIsTrue",),
+        (ClassicJoinKeepsRegex,),
+        also=("NoLastingFailure",),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", fixed=("4.0.2", "4.1.2", "4.2.0")),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a classic member keeps the pattern of the static member that it replaces",
+    ),
+    KnownBug(
         "KAFKA-20332",
         "kraft",
         "A consumer gives up a partition while a poll is returning its records. The next owner may have begun by then.",
@@ -388,6 +429,35 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",
+    ),
+    KnownBug(
+        "REGEX-MATCHES-NOTHING",
+        "kraft",
+        "A member changes its regular expression to one that matches no topic, and stays the target of its partitions. "
+        "No other member gets them until something else starts a rebalance.",
+        "GroupMetadataManager.handleRegularExpressionsResult in 4.3.0; no pull request found",
+        ("LegalTargetAssignment",),
+        (EmptyMatchKeepsTarget,),
+        also=("ValidStableGroupState", _CONVERGES),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="partitions have no consumer after a member's pattern has changed to one without topics",
+        workaround="unsubscribe before the change, or create a matching topic first",
+    ),
+    KnownBug(
+        "STATIC-KEEPS-REGEX",
+        "kraft",
+        "A static member that restarts with topic names keeps the regular expression of its predecessor. It is given "
+        "partitions of those topics, and Kafka's consumer does not read them.",
+        "GroupMetadataManager.consumerGroupHeartbeat in 4.3.0; KAFKA-19720 fixed it only for classic members",
+        ("GroupResponseIsTrue",),
+        (JoinKeepsRegex,),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="partitions have no consumer after a static member has changed from a pattern to topic names",
+        workaround="give that member a new group.instance.id",
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",

@@ -92,12 +92,15 @@ class Consumer:
         if member is not None and (restart or member.is_closed or (member.group, member.instance_id) != wanted):
             member.close(leave=restart != "crash")
             self._closed, member = member, None
+        subscribes = not isinstance(member, ListeningMember) or operation.f == "subscribe" or not member.topics
         if member is None:
             member = self.make_member(data)
             if isinstance(member, ListeningMember) and isinstance(self._closed, ListeningMember):
                 member.follow(self._closed)
-        elif isinstance(member, ListeningMember) and (operation.f == "subscribe" or not member.topics):
+        elif isinstance(member, ListeningMember) and subscribes:
             member.subscribe(tuple(data.topics))
+        if isinstance(member, HeartbeatMember) and subscribes:
+            member.use_regex(data.by_regex)
         self.member = member
         return member
 

@@ -199,14 +199,17 @@ class ConsumerRequests(ExchangeChecker):
     ) -> str | None:
         """Return how a member's stored subscription differs from its request, or None.
 
-        The stored topics also include the matches of a regular expression.
+        The stored topics also include the matches of a regular expression. A join without one has none.
         """
         lookup_key = request.key, member["instance"] or name
         if request.regex:  # A join may lack the member id.
             self._with_regex.setdefault(lookup_key, request.index)
         has_regex = lookup_key in self._with_regex
-        if has_regex and request.regex == "" and self._with_regex[lookup_key] < request.index:
+        is_join = (request.api, request.generation) == ("consumer-heartbeat", ev.JOIN_EPOCH) or request.api == "join"
+        removes_regex = request.regex == "" or (is_join and request.regex is None)
+        if has_regex and removes_regex and self._with_regex[lookup_key] < request.index:
             del self._with_regex[lookup_key]
+            has_regex = request.topics is None
         topics = {*(old["topics"] if request.topics is None else request.topics)}
         if topics == {*member["topics"]}:
             return None

@@ -15,6 +15,9 @@ partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 is a loss by design if compaction has removed a record of that group, and a loss by design took the record that replaced
 it. That ends when the coordinator has the group stable or empty, and correct.
 
+*LegalTargetAssignment*, *ValidStableGroupState.* Kafka resolves a new regular expression in the background, and keeps
+the former target until then. That target's subscribers, and that member's assignment, are counted as not checked.
+
 *NoSpuriousMemberFencing.* Example: the response to a static member's join is lost. Its retry gets
 UNRELEASED_INSTANCE_ID, which is fatal, although the member itself holds the instance id. GROUP_MAX_SIZE_REACHED needs
 a new member and a full group. The refusal of an overtaken request is counted as not checked.
@@ -160,6 +163,9 @@ class ConsumerGroupStates(BaseChecker):
             is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.group_epoch
             if not is_reconciled and group.state != "Stable":
                 continue
+            if member.get("awaits_matches"):
+                self.skip(STABLE_STATE, NOT_OBSERVED)
+                continue
             if not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"]):
                 self._report_state(
                     STABLE_STATE,
@@ -172,6 +178,9 @@ class ConsumerGroupStates(BaseChecker):
         """Check the group's target assignment. One that is out of date need not fit the subscriptions."""
         self.compared(LEGAL_TARGET)
         expected = _subscribers(group) if group.assignment_epoch == group.group_epoch or group.is_dropped else None
+        if expected is not None and any(member.get("awaits_matches") for member in group.members.values()):
+            expected = None
+            self.skip(LEGAL_TARGET, NOT_OBSERVED)
         given = _members_by_partition(group, "target")
         for partition in sorted({*given, *(expected or ())}):
             owners = given.get(partition, [])

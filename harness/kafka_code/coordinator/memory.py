@@ -38,6 +38,10 @@ class CopiedGroup(ConsumerGroup):
         matches = self.tables[records.REGEX].get(member.regex, records.NO_TOPICS)
         return list(dict.fromkeys((*member.topics, *matches.names)))
 
+    def awaits_matches(self, member_id: str) -> bool:
+        regex = self.members[member_id].regex
+        return bool(regex) and regex not in self.tables[records.REGEX]
+
 
 class Copier:
     """Reads what `Memory.java` tells about one broker. image: the broker's live image."""

@@ -31,6 +31,8 @@ def coordinator_triggers(events: Sequence[Event], release: str) -> Iterable[Act]
         _failed_joins,
         _silence_after_loads,
         _timers_of_former_groups,
+        _empty_matches,
+        _inherited_regexes,
         _late_heartbeats,
         _late_commits,
         _deposed_coordinators,
@@ -200,6 +202,36 @@ def _timers_of_former_groups(history: _History) -> Iterator[Act]:
                 and expiry.time_us - downgrade.time_us < expiry.waited_us
             ):
                 yield _at_once(expiry, "DOWNGRADE-KEEPS-TIMER")
+
+
+def _empty_matches(history: _History) -> Iterator[Act]:
+    """A member's regular expression is resolved to no topic, and the group stays in its epoch."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        before = history.consumer_group(change)
+        if before is None or before.group_epoch != change.group_epoch:
+            continue
+        resolved = (one for name, one in change.members.items() if _awaits(before, name) and not _awaits(change, name))
+        if any(not member["topics"] for member in resolved):
+            yield history.until_new_assignment(change, "REGEX-MATCHES-NOTHING", change.key, change.group_epoch)
+
+
+def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
+    return member_id in group.members and group.members[member_id].get("awaits_matches", False)
+
+
+def _inherited_regexes(history: _History) -> Iterator[Act]:
+    """A static member joins without a regular expression, which its predecessor had. That lasts until its removal."""
+    last_sent: dict[tuple[str, str | None], ev.GroupRequest] = {}
+    for request in (one for one in history.all(ev.GroupRequest) if one.instance is not None):
+        instance = request.key, request.instance
+        is_join = request.api == "join" or (request.api, request.generation) == _JOIN
+        if request.regex is not None:
+            last_sent[instance] = request
+        elif is_join and (former := last_sent.pop(instance, None)) and former.regex:
+            removals = history.later(former.index, ev.GroupMemberRemoved, key=request.key)
+            ends = (one.time_us for one in removals if one.instance == request.instance and one.why != "replaced")
+            flaw = "KAFKA-19720" if request.api == "join" else "STATIC-KEEPS-REGEX"
+            yield Act(request.time_us, flaw, request.key, next(ends, None))
 
 
 def _late_heartbeats(history: _History) -> Iterator[Act]:

@@ -395,7 +395,7 @@ def simplify_members(shrinker: Shrinker) -> None:
         ]
         if tuple(workload) != shrinker.spec.operations:
             shrinker.accepts(workload=workload)
-    for name in ("protocol", "assignor", "auto_commit", "restart", "busy_us"):
+    for name in ("protocol", "assignor", "auto_commit", "by_regex", "restart", "busy_us"):
         for position in range(len(shrinker.spec.operations)):
             workload = list(shrinker.spec.operations)
             if workload[position].group and (simpler := workload[position].without(name)) != workload[position]:

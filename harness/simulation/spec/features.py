@@ -57,6 +57,10 @@ class Feature(Enum):
     UNEVEN_RETURNS = auto()
     #: A partition is reassigned while its replicas stop one after the other.
     MOVES_DURING_OUTAGE = auto()
+    #: Brokers are removed, and unregistered while they run.
+    BROKER_REMOVALS = auto()
+    #: Members of the consumer protocol subscribe by a regular expression.
+    REGEX_SUBSCRIPTIONS = auto()
 
 
 _IN_EVERY_MODE = {
@@ -79,7 +83,7 @@ _ONE_IN: dict[str, dict[Feature, int]] = {
     "kraft": _IN_EVERY_MODE
     | _WITHOUT_RESTARTS
     | {Feature.VOTER_CHANGES: 4, Feature.TRANSACTIONS: 2, Feature.SHARE_GROUPS: 8, Feature.ELIGIBLE_LEADERS: 4}
-    | {Feature.TIERED_STORAGE: 10},
+    | {Feature.TIERED_STORAGE: 10, Feature.BROKER_REMOVALS: 8, Feature.REGEX_SUBSCRIPTIONS: 4},
     "zk": _IN_EVERY_MODE
     | _WITHOUT_RESTARTS
     | {Feature.TRANSACTIONS: 4, Feature.OFFSETS_IN_ZOOKEEPER: 8, Feature.OLD_FETCHERS: 4},
@@ -94,6 +98,7 @@ _KINDS: dict[str, dict[Feature, tuple[str, ...]]] = {
     "kraft": {
         Feature.VOTER_CHANGES: VOTER_KINDS,
         Feature.TIERED_STORAGE: STORE_KINDS,
+        Feature.BROKER_REMOVALS: ("remove-broker", "unregister-broker"),
         Feature.PARTIAL_FAILURES: (*_STALLS, "controller-exception", "log-directory-failure"),
     },
     "zk": {Feature.PARTIAL_FAILURES: (*_STALLS, "log-directory-failure")},

@@ -23,6 +23,7 @@ from fencepost.harness.simulation.spec.spec import (
     TRANSACTIONS,
     RunSpec,
     default_duration_us,
+    has_kafkas_coordinator,
     names_own_workload,
     uses_share_groups,
     uses_tiered_topics,
@@ -41,7 +42,7 @@ from fencepost.harness.simulation.workload.clients import (
 )
 from fencepost.harness.simulation.workload.contention import Contention
 from fencepost.harness.simulation.workload.final_reads import with_final_reads
-from fencepost.harness.simulation.workload.groups import with_lasting_members, with_member_lives
+from fencepost.harness.simulation.workload.groups import with_lasting_members, with_member_lives, with_regex
 from fencepost.harness.simulation.workload.life_cycle_operations import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.workload.plugin_faults import generate_plugin_faults
 from fencepost.harness.simulation.workload.procedure import one_period_of, with_canary, with_repeated_workload
@@ -232,7 +233,11 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         workload = tiering.added_to(workload)
     if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
         workload = with_opening(workload, opening)
-    return suited_to_settings(with_final_reads(workload, spec.shape.clients, times), spec, config)
+    workload = with_final_reads(workload, spec.shape.clients, times)
+    may_use_regex = has_random_cluster and config.client.uses_consumer_protocol
+    if may_use_regex and Feature.REGEX_SUBSCRIPTIONS in features_of(spec.mode, spec.seed):
+        workload = with_regex(workload, stream("regex"), may_have_several=not has_kafkas_coordinator(spec))
+    return suited_to_settings(workload, spec, config)
 
 
 def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:

@@ -87,6 +87,21 @@ def with_lasting_members(
     return sorted([*staying, *added], key=lambda operation: operation.at_us)
 
 
+def with_regex(workload: Operations, rng: Stream, may_have_several: bool) -> Operations:
+    """Return the workload with members that subscribe to their usual topics by a regular expression.
+
+    may_have_several: half of the other subscriptions are such expressions too. Kafka's own coordinator waits ten
+    seconds before it resolves a group's next one, which is longer than the recovery period.
+    """
+
+    def uses_regex(operation: Op) -> bool:
+        if operation.f not in ("subscribe", "poll") or operation.group not in GROUPS:
+            return False
+        return tuple(operation.topics) == TOPICS or (may_have_several and rng.chance(1, 2))
+
+    return [operation | Op(by_regex=True) if uses_regex(operation) else operation for operation in workload]
+
+
 def brief_rebalance(rng: Stream, config: EffectiveConfig, times: Phases, at_us: int, client: int) -> Operations:
     """Return an episode after which a client's group rebalances without waiting for a session to expire."""
     lives = _MemberLives(rng, client + 1, config, times, mixes=False)

@@ -125,5 +125,9 @@ class ConsumerGroup:
     def topics_of(self, member_id: str) -> list[str]:
         return subscribed_topics(self.members[member_id], (topic.name for topic in self.metadata.topics))
 
+    def awaits_matches(self, member_id: str) -> bool:
+        """Return whether the member's regular expression is not resolved yet. The model resolves it at once."""
+        return False
+
     def subscribes_to(self, topic: str) -> bool:
         return any(topic in subscribed_topics(member, (topic,)) for member in self.members.values())

@@ -140,4 +140,5 @@ def _member_facts(group: ConsumerGroup, member_id: str) -> dict[str, Any]:
         "target": list(map(partition_name, group.target_of(member_id))),
         "assigned": list(map(partition_name, current.partitions)),
         "revoking": list(map(partition_name, dict(current.revoking))),
+        **({"awaits_matches": True} if group.awaits_matches(member_id) else {}),
     }

@@ -9,6 +9,7 @@ takes no partition while a request that does not list that partition may still a
 take that request for a revocation.
 """
 
+import re
 from typing import Any
 
 from fencepost.model.client.classification import JOIN
@@ -63,6 +64,14 @@ class HeartbeatMember(ListeningMember):
         #: A request has listed the owned partitions, and no response has succeeded since.
         self._is_list_unanswered = False
         self._interval_us = client.config.heartbeat_interval_us
+        #: It sends its topics as a regular expression; and it has ever done so.
+        self._by_regex = self._has_used_regex = False
+
+    def use_regex(self, by_regex: bool) -> None:
+        """Send the subscription as a regular expression that matches exactly its topics, or by their names."""
+        if by_regex != self._by_regex:
+            self._by_regex, self._must_send_topics = by_regex, True
+        self._has_used_regex |= by_regex
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
         """Update the cached coordinator from an error. Only the response to a heartbeat changes the membership."""
@@ -161,7 +170,9 @@ class HeartbeatMember(ListeningMember):
             request.rebalance_timeout_us = client.config.max_poll_interval_us
             request.assignor = next(iter(self.settings.assignors), None)
         if self._must_send_all or self._must_send_topics:
-            request.topics = self.topics
+            request.topics = () if self._by_regex else self.topics
+            if self._has_used_regex:
+                request.regex = "|".join(map(re.escape, sorted(self.topics))) if self._by_regex else ""
         if self._must_send_all or self._must_send_owned:
             request.owned, self._is_list_unanswered = tuple(self._owned()), True
         self._must_send_all = self._must_send_topics = self._must_send_owned = False

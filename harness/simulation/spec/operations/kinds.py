@@ -126,10 +126,11 @@ _MEMBER = (
     OperationField("restart", any_case("leave", "crash"), "First replace the consumer with a new one."),
 )
 _AUTO_COMMIT = OperationField("auto_commit", FLAG, "`enable.auto.commit`.")
-_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _SECOND)
+_BY_REGEX = OperationField("by_regex", FLAG, "With the consumer protocol, send the topics as a regular expression.")
+_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.
-_OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _ISOLATION)
+_OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _BY_REGEX, _ISOLATION)
 _ANSWERS = OperationField(
     "answers",
     values.list_of(any_case(ACCEPT, RELEASE, REJECT, RENEW), "a list of accept, release, reject and renew"),

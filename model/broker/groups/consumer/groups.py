@@ -91,6 +91,7 @@ class ConsumerGroups(ConsumerHeartbeats):
             request.instance_id,
             request.rebalance_timeout_us,
             request.topics,
+            self.regex_of_classic(group.members.get(member_id, MemberMetadata())),
             client_id=request.client_id,
             classic=ClassicMetadata(request.session_timeout_us, request.protocols),
         )
@@ -111,6 +112,10 @@ class ConsumerGroups(ConsumerHeartbeats):
             None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0]
         )
         write.then(self._answer_join, shard, group, response, write, self._node.now_us if is_new else None, reply)
+
+    def regex_of_classic(self, known: MemberMetadata) -> str:
+        """Return the regular expression of a classic member: none, even if it replaces one that had (KAFKA-19720)."""
+        return ""
 
     def _downgrade_with(self, change: GroupChange, member_id: str, member: MemberMetadata) -> tuple[int, Write]:
         """Downgrade the group, whose last member of the consumer protocol this one replaces. Return its generation."""

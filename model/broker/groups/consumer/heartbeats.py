@@ -179,6 +179,10 @@ class ConsumerHeartbeats(ConsumerMembership):
 
     # --- joining, staying and leaving -----------------------------------------------------------------------------
 
+    def before_join(self, known: MemberMetadata) -> MemberMetadata:
+        """Return what a join keeps of the member that it replaces. Kafka also keeps the regex (STATIC-KEEPS-REGEX)."""
+        return known._replace(regex="")
+
     def _update(
         self, change: GroupChange, member_id: str, request: ConsumerGroupHeartbeatRequest, reply: Reply
     ) -> None:
@@ -190,7 +194,8 @@ class ConsumerHeartbeats(ConsumerMembership):
         is_full = None not in (request.rebalance_timeout_us, request.owned) and (
             request.topics is not None or request.regex is not None
         )
-        member = _updated(group.members.get(member_id, MemberMetadata()), request)
+        known = group.members.get(member_id, MemberMetadata())
+        member = _updated(self.before_join(known) if request.member_epoch == JOIN_EPOCH else known, request)
         self.update_member(change, member_id, member, request.owned, request.sequence if is_full else None)
         current = group.current[member_id]
         write = self.append(change) if change.records else self._log.await_commit(shard)

@@ -97,7 +97,9 @@ class ConsumerMembership(ConsumerGroupStore):
         if member_id not in group.current:
             self.put(change, records.CURRENT, member_id, records.CurrentAssignment())
         topics = self.existing_topics(group)
-        if has_new_subscription or topics != group.metadata.topics:
+        if (
+            has_new_subscription and self.needs_new_target(group, member_id, before)
+        ) or topics != group.metadata.topics:
             self.put(change, records.GROUP, "", records.GroupEpoch(group.metadata.epoch + 1, topics))
         self.put(change, records.GROUP, "", group.metadata)  # A new group needs its record even in its first epoch.
         if group.metadata.epoch > group.target_epoch.epoch and self._is_target_due(group):
@@ -106,6 +108,10 @@ class ConsumerMembership(ConsumerGroupStore):
         self.put(
             change, records.CURRENT, member_id, current if sequence is None else current._replace(sequence=sequence)
         )
+
+    def needs_new_target(self, group: ConsumerGroup, member_id: str, before: records.MemberMetadata) -> bool:
+        """Return whether a changed subscription starts an epoch: always. Kafka has REGEX-MATCHES-NOTHING."""
+        return True
 
     def existing_topics(self, group: ConsumerGroup) -> tuple[records.SubscribedTopic, ...]:
         ids, counts = self._image.topics, self._image.partition_counts

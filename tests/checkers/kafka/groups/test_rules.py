@@ -122,6 +122,24 @@ def test_a_changed_history_breaks_the_rule(run, name):
     assert rule in broken_rules(run.header, events, *CHECKERS)
 
 
+@pytest.mark.parametrize(
+    ("awaits_matches", "has_two_owners", "rules"),
+    [
+        (True, False, set()),
+        (False, False, {"LegalTargetAssignment", "ValidStableGroupState"}),
+        (True, True, {"LegalTargetAssignment"}),
+    ],
+)
+def test_a_member_keeps_its_former_target_only_until_its_regex_is_resolved(run, awaits_matches, has_two_owners, rules):
+    events = [deepcopy(one) if one.f == CHANGED else one for one in run.recorder.events]
+    old, new, snapshot = shared(events)
+    del snapshot.value["held"][new["assigned"][0]]
+    new.update(topics=[], assigned=[], awaits_matches=awaits_matches)
+    if has_two_owners:
+        new["target"] += old["target"]
+    assert set(broken_rules(run.header, events[: snapshot.index + 1], ConsumerGroupStates)) == rules
+
+
 def test_a_leave_that_is_never_sent_is_reported(run):
     events = list(run.recorder.events)
     without(events, last(events, "consumer-state", state="left"))

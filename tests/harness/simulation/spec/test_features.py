@@ -111,7 +111,7 @@ def test_default_seeds_draw_the_size_of_the_quorum(mode, servers):
 
 
 def test_a_seed_with_uneven_returns_cuts_the_power_of_a_broker_that_it_has_shut_down():
-    seeds = (seed for seed in range(100) if features_of("kraft", seed)[-1:] == [Feature.UNEVEN_RETURNS])
+    seeds = (seed for seed in range(400) if features_of("kraft", seed)[-1:] == [Feature.UNEVEN_RETURNS])
     specs = (RunSpec(seed, draws_cluster=True) for seed in seeds)
     faults = Execution(next(spec for spec in specs if "all" in with_generated_cluster(spec).draw_from)).spec.schedule
     shut_down = {fault.name for fault in faults if fault.kind == "shutdown" and fault.name}
