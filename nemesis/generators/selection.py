@@ -317,11 +317,16 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, p
         faults += _generate_stressing(swarm)
     if not timing.is_migration and plan.quiet_us is None and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
         faults += _generate_remaining(rng, timing)
-    elif plan.quiet_us is not None and rng.chance(1, registry.LASTING_ONE_IN):
+    elif plan.quiet_us is not None and rng.chance(1, registry.LASTING_ONE_IN) and not _hits_start(faults, timing):
         faults = with_lasting_fault(faults, timing.end_us // 2)
     if plan.use == registry.GENERAL_SEED and rng.chance(registry.BROKEN_RETURNS_PERCENT, 100):
         faults = with_broken_returns(rng, faults)
     return faults
+
+
+def _hits_start(faults: Sequence[Fault], timing: FaultTiming) -> bool:
+    """Return whether a fault can delay the workload's topics. Without all brokers, they might never be created."""
+    return any(fault.begin_us < timing.begin_us for fault in faults)
 
 
 def with_lasting_fault(faults: Sequence[Fault], from_us: int) -> list[Fault]:

@@ -84,6 +84,12 @@ def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -
     assert all(fault.kind in core_kinds(mode) and not fault.remains for fault in core)
 
 
+def test_after_a_disturbed_start_a_server_is_removed_only_once_the_topics_are_used() -> None:
+    disturbed = [faults for faults in generated("kraft", "all", 300) if faults[0].begin_us < TIMINGS["kraft"].begin_us]
+    points = {fault.at_point and fault.at_point.point for faults in disturbed for fault in faults if fault.remains}
+    assert points == {"sent:FetchRequest"}
+
+
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_general_reaches_most_kinds_and_leaves_each_off_in_some_seeds(mode: str) -> None:
     using = Counter(kind for faults in generated(mode, "general") for kind in {fault.kind for fault in faults})
