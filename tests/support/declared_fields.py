@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from types import UnionType
-from typing import Annotated, Any, Literal, Union, get_args, get_origin, is_typeddict
+from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
 
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import Injected, ZnodeOperation
@@ -51,8 +51,9 @@ def _differences(event: Event) -> Iterable[str]:
 def _fits(value: Any, annotation: Any) -> bool:
     origin, parts = get_origin(annotation), get_args(annotation)
     if is_typeddict(annotation):
-        fields = annotation.__annotations__
-        return value.keys() == fields.keys() and all(_fits(value[name], fields[name]) for name in fields)
+        fields = get_type_hints(annotation)
+        has_its_keys = annotation.__required_keys__ <= value.keys() <= fields.keys()
+        return has_its_keys and all(_fits(value[name], fields[name]) for name in value)
     if origin is None:
         return annotation is Any or type(value) is annotation
     if origin is Literal:
