@@ -17,6 +17,16 @@ def observe_settings(node: Node, resource_type: str, resource_name: str, setting
     node.observe("settings-received", f"{resource_type}:{resource_name}", {"settings": dict(sorted(settings.items()))})
 
 
+def observe_applied_settings(node: Node, applied: Mapping[tuple[str, str, str], str], image: MetadataImage) -> None:
+    """Record the dynamic settings of brokers that a KRaft broker starts to use, and those of its image."""
+    rows, source = (
+        {"/".join(key): value for key, value in configs.items() if key[0] == "broker"}
+        for configs in (applied, image.configs)
+    )
+    if rows or source:
+        node.observe("derived-state", value={"what": "applied settings", "rows": rows, "source": source})
+
+
 def observe_deletion(node: Node, topic: str) -> None:
     """Record the news that a topic is deleted."""
     node.observe("deletion-received", topic)

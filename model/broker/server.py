@@ -12,7 +12,7 @@ from fencepost.model.broker.controller_channel import ControllerChannel
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.broker.lifecycle import RECOVERY, RUNNING, STARTING, BrokerLifecycle
 from fencepost.model.broker.metadata_loader import MetadataLoader
-from fencepost.model.broker.receipts import RecordingPublisher
+from fencepost.model.broker.receipts import RecordingPublisher, observe_applied_settings
 from fencepost.model.broker.share.apis import ShareApis
 from fencepost.model.broker.storage.log_directory import wait_for_disk
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -160,6 +160,7 @@ class BrokerServer(KafkaApis):
         tables = dict(iter(changes.keys))
         if not self._settings.configs_version:
             self._settings.publish_first(self.image)
+            observe_applied_settings(self._node, self._settings.configs, self.image)
         elif "configs" in tables:
             self._settings.publish({key[:2] for table, key in changes.keys if table == "configs"}, self.image)
         if "partitions" in tables:

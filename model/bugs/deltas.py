@@ -109,7 +109,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A restart revives a broker's last dynamic setting if it was removed after the latest snapshot. The broker "
         "takes it from the snapshot, and the first publication visits only resources that still have settings.",
         "DynamicBrokerConfig.readDynamicBrokerConfigsFromSnapshot in 4.3.0; no JIRA found",
-        ("OnlyExpiredPrefixDeleted",),
+        ("OnlyExpiredPrefixDeleted", "IndexMatchesSource"),
         (KeepsSnapshotsSettings,),
         also=("NoAckedRecordLost",),
         releases=Affected(first="4.1", seen=("4.4.0",), read=("4.1.0", "4.3.0")),
