@@ -2,6 +2,8 @@
 
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.raft.base import FOLLOWER
+from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
 
 ONLY_VOTER_UNSYNCED = "ONLY-VOTER-UNSYNCED"
@@ -36,6 +38,22 @@ class StaysUnattachedToItsLeader(RaftReplica):
 
     def follows_stored_leader(self) -> bool:
         return False
+
+
+class KeepsStoredLeadersAddress(RaftReplica):
+    """An observer that starts as a follower looks for its leader, for that whole epoch, where its voter set says."""
+
+    _stored_epoch, _address = -1, ""
+
+    def initial_role(self) -> Role:
+        role = super().initial_role()
+        if role.state == FOLLOWER and self.membership is not None and not self.is_voter:
+            self._stored_epoch = role.epoch
+            self._address = next(one.address for one in self.voter_set if one.node_id == role.leader_id)
+        return role
+
+    def kept_leader_address(self) -> str | None:
+        return self._address if (self.state, self.epoch) == (FOLLOWER, self._stored_epoch) else None
 
 
 class ExpectsOnlyVoters(RaftReplica):
@@ -101,6 +119,27 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="a removed controller, and the broker of a combined node, exits at each start",
         workaround="delete the file quorum-state of the removed node, and of no voter",
+    ),
+    KnownBug(
+        "STALE-LEADER-ADDRESS",
+        "kraft",
+        "A restarted broker keeps the former address of a controller that has moved and leads. Until the next "
+        "election, it gets metadata only from a random bootstrap server, each time after a fetch has timed out.",
+        "QuorumState.initialize and KafkaRaftClient.maybeTransition in 4.3.0; no pull request found",
+        ("UnfencedBoundedTime",),
+        (KeepsStoredLeadersAddress,),
+        also=("LeaderBoundedTime", "EventuallyMetadataConverges", "NamedStateExists"),
+        kafka_config=_DYNAMIC,
+        faults=("move-controller",),
+        releases=Affected(
+            first="4.2",
+            read=("4.3.0",),
+            note="The classes of 4.2.0 to 4.4.0 show it, but less often than the model. Earlier ones ask only "
+            "bootstrap servers once the fetch timeout has expired.",
+        ),
+        condition=Condition.ANY_DYNAMIC_QUORUM,
+        harm="a restarted broker gets metadata late after the active controller has moved",
+        workaround="restart the broker again, or the active controller",
     ),
     KnownBug(
         "STORED-LEADER-UNKNOWN",

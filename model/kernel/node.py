@@ -240,12 +240,19 @@ class Node(Process):
         self.network.request(self, destination, channel, request, timeout_us, callback, context, on_idle_end)
 
     def request_at(
-        self, destination: int, address: str, channel: str, request: Any, timeout_us: int, *call: Any
+        self,
+        destination: int,
+        address: str,
+        channel: str,
+        request: Any,
+        timeout_us: int,
+        *call: Any,
+        on_idle_end: Callable[[int], None] | None = None,
     ) -> None:
         """Like `request`, to an address. It times out if the node is not there. call: the callback and its context."""
         node = self.network.nodes.get(destination)
         if node is not None and node.address == address:
-            self.request(destination, channel, request, timeout_us, *call)
+            self.request(destination, channel, request, timeout_us, *call, on_idle_end=on_idle_end)
         else:
             self.schedule(timeout_us, call[0], None, *call[1:])
 

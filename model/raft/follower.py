@@ -86,16 +86,16 @@ class FollowerRole(ReplicaCore):
             )
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
-        self.node.request(
-            destination,
-            CHANNEL,
-            request,
-            config.controller_quorum_request_timeout_us,
-            callback,
-            self._fetch_number,
-            destination,
-            on_idle_end=on_idle_end,
-        )
+        call = request, config.controller_quorum_request_timeout_us, callback, self._fetch_number, destination
+        address = None if self._leader_unreachable else self.kept_leader_address()
+        if address is None:
+            self.node.request(destination, CHANNEL, *call, on_idle_end=on_idle_end)
+        else:
+            self.node.request_at(destination, address, CHANNEL, *call, on_idle_end=on_idle_end)
+
+    def kept_leader_address(self) -> str | None:
+        """Return None: each response renews the leader's address. Kafka can keep one (STALE-LEADER-ADDRESS)."""
+        return None
 
     def _on_idle_end(self, answered_us: int) -> None:
         """Restart the fetch timeout from `answered_us`, the time of the idle poll's last response."""

@@ -8,12 +8,13 @@ from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
-from fencepost.model.raft.base import LEADER, UNATTACHED
+from fencepost.model.raft.base import FOLLOWER, LEADER, UNATTACHED
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _MISSED, _UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-VOTER-AWAY"
 _CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN", "REMOVED-VOTER-ANSWERS"
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
+_ADDRESS = "STALE-LEADER-ADDRESS"
 
 
 @dataclass(slots=True)
@@ -86,8 +87,9 @@ class _Scan:
                 self._end(event, node, _CANDIDATE, _STORED_LEADER, _ANSWERS)
             case ev.NodeStopped():
                 self._processes[node] = _Process()
-                self._end(event, node, _AWAY, _STAYS)
+                self._end(event, node, _AWAY, _STAYS, _ADDRESS)
             case ev.RaftState():
+                self._on_new_leader(event, node)
                 process.role = event
                 if not process.leads:
                     process.removal, process.is_removal_expired = None, False
@@ -129,6 +131,14 @@ class _Scan:
         if process.leads:
             self._has_reused_offset |= self._has_voter_set(event, self._leaders_end_offset)
             self._leaders_end_offset = max(self._leaders_end_offset, event.end_offset)
+
+    def _on_new_leader(self, event: ev.RaftState, node: int) -> None:
+        """An observer starts as the follower of a leader that has moved. The history lacks its voter set."""
+        self._end(event, node, _ADDRESS)
+        of_leader = self._voters.get(event.leader) if event.leader is not None else None
+        has_moved = of_leader is not None and bool(of_leader.own[2])
+        if self._processes[node].role is None and event.state == FOLLOWER and not event.voter and has_moved:
+            self._lasting[_ADDRESS, node] = event.time_us
 
     def _has_voter_set(self, event: ev.RaftAppend, below_offset: int) -> bool:
         return not self._voter_offsets.isdisjoint(range(event.base_offset, min(event.end_offset, below_offset)))

@@ -94,7 +94,8 @@ def test_snapshots_are_downloaded_and_survive_a_power_loss_with_all_parts(releas
 def test_each_flaw_of_raft_shows_with_kafkas_classes_and_is_recognised(flaw, release):
     result = run(with_raft(bug_reproduction(flaw.bug_id).run_without_bug, release))
     assert all(result.controller_flaws.values())
-    assert any(rule in flaw.rules and flaw.bug_id in flaws for (rule, _), flaws in result.controller_flaws.items())
+    shows = any(rule in flaw.rules and flaw.bug_id in flaws for (rule, _), flaws in result.controller_flaws.items())
+    assert shows == flaw.releases.includes(release)
 
 
 def test_an_exception_ends_the_node_and_is_reported_with_its_frames(fencepost):

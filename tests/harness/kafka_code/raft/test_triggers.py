@@ -118,3 +118,19 @@ def test_an_exit_is_known_only_in_its_state_and_with_its_exception(state, reason
     assert triggers(history) == dict.fromkeys(expected, False)
     history.start(1)
     assert triggers(history) == expected
+
+
+@pytest.mark.parametrize(
+    ("address", "is_voter", "is_first", "expected"),
+    [("new", False, True, True), ("", False, True, False), ("new", True, True, False), ("new", False, False, False)],
+)
+def test_only_an_observer_that_starts_under_a_moved_leader_keeps_its_address(address, is_voter, is_first, expected):
+    history = WrittenHistory()
+    history.observe("raft-voters", 2, {"voters": [], "offset": 0, "own": [2, "2-1", address]}, leader_epoch=1)
+    if not is_first:
+        history.state(1, "unattached", 1)
+    role = {"state": "follower", "leader": 2, "voted": None, "voter": is_voter}
+    history.observe("raft-state", 1, role, leader_epoch=1)
+    assert triggers(history) == ({"STALE-LEADER-ADDRESS": False} if expected else {})
+    history.state(1, "unattached", 2)
+    assert all(triggers(history).values())
