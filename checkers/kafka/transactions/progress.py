@@ -255,7 +255,7 @@ class TransactionProgress(AfterFaults):
             [failures[-1].invocation.index],
             key,
             self.why_stuck([key], partitions, first),
-            details=Details(times_us=(first.time_us,)),
+            details=Details(times_us=(first.time_us,), keys=tuple(dict.fromkeys(partitions))),
             overdue=self.overdue_at_end(),
         )
 

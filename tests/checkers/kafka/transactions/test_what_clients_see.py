@@ -207,6 +207,15 @@ def test_an_id_works_again_after_the_faults(history, commits, broken):
     assert broken_rules(REAL, history.events, TransactionProgress) == broken
 
 
+def test_a_stuck_id_names_the_partitions_that_it_needs(history):
+    history.heal()
+    history.txn("info", X, producer="b", error="TIMED_OUT")
+    for _ in range(6):
+        history.init("b", type_="info")
+    (violation,) = result_of(REAL, history.events, TransactionProgress).violations
+    assert violation.details.keys == (X[0],)
+
+
 def test_failures_that_are_too_early_to_judge_are_counted(history):
     history.heal()
     history.init("b", type_="info")
