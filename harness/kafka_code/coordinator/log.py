@@ -72,7 +72,7 @@ class Appends:
             record_tombstones(self._node, decision, records, offset, error)
             if error is None:
                 self._note_commit(decision, call, records, offset, transaction)
-                self._note_deletion(decision, records, offset)
+                self._note_deletion(decision, call, records, offset)
                 offset += len(records)
         if error is None:
             shard.end_offset = offset
@@ -96,13 +96,17 @@ class Appends:
             _place(call, decision, base_offset + len(records) - 1)
         record_commits(self._node, decision, records, base_offset, groups.get, transaction)
 
-    def _note_deletion(self, decision: Decision, records: Sequence[tuple[Any, object]], base_offset: int) -> None:
+    def _note_deletion(
+        self, decision: Decision, writer: Call | None, records: Sequence[tuple[Any, object]], base_offset: int
+    ) -> None:
         """DeleteGroups can write in a later command than its own, so its tombstones are found by their group."""
+        calls = [writer] if writer else []
+        if decision.why == "group":
+            calls = [call for call in self._calls.values() if isinstance(call.request, DeleteGroupRequest)]
         for offset, (key, value) in enumerate(records, base_offset):
-            if value is None and decision.why in ("group", "offsets"):
-                for call in self._calls.values():
-                    if isinstance(call.request, Deletion) and call.request.group == key.group:
-                        _place(call, decision, offset)
+            for call in calls:
+                if value is None and isinstance(call.request, Deletion) and call.request.group == key.group:
+                    _place(call, decision, offset)
 
     def _hit_points(self, batch: Sequence[Written], is_transactional: bool) -> None:
         self._node.at_point("coordinator.appended")
