@@ -76,6 +76,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0; no JIRA found",
         ("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
         (KeepsItsReadPosition,),
+        also=("MetadataMatchesRecords",),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(first="3.9", seen=("4.3.0", "4.4.0"), read=("3.9.1", "4.0.0", "4.1.1", "4.2.0")),

@@ -98,9 +98,10 @@ class _Scan:
                 process.read_to = max(process.read_to, event.old_end_offset)
             case ev.RaftAppend():
                 self._on_append(event, node)
-            case ev.DerivedState(what="metadata log index") if self._has_reused_offset and node not in self._voters:
+            case ev.DerivedState(what="metadata log index" | "snapshot") if node not in self._voters:
                 # The history lacks a broker's truncations. It can have had any leader's lost records.
-                self._acts.append(Act(event.time_us, _MISSED, WHOLE_CLUSTER, event.time_us))
+                if self._has_reused_offset:
+                    self._acts.append(Act(event.time_us, _MISSED, WHOLE_CLUSTER, event.time_us))
             case ev.Promise(what="fetch offset") if not process.has_appended and event.promised > event.durable:
                 self._on_unsynced_promise(event, node)
             case ev.RaftHighWatermark(state="leader"):
