@@ -19,6 +19,9 @@ from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition
 
+#: GroupMetadataManager.REGEX_BATCH_REFRESH_MIN_INTERVAL_MS, which no setting shortens.
+_KAFKAS_REGEX_INTERVAL_US = 10_000_000
+
 
 class GroupDeadlines(NamedTuple):
     """How long a group may take.
@@ -26,11 +29,13 @@ class GroupDeadlines(NamedTuple):
     reaction_us: for the group and its clients to react to a change.
     join_us: for a classic JoinGroup to get a response, or to time out.
     metadata_us: for a classic leader to notice a new partition.
+    regex_us: for the coordinator to resolve regular expressions again. The model's does not wait.
     """
 
     reaction_us: int
     join_us: int
     metadata_us: int
+    regex_us: int = 0
 
     @classmethod
     def of(cls, header: Header) -> Self:
@@ -40,7 +45,9 @@ class GroupDeadlines(NamedTuple):
             round(float(header.properties.get(name, 0)) * 1000)
             for name in ("max.poll.interval.ms", "metadata.max.age.ms")
         )
-        return cls(reaction_us, poll_us + reaction_us, metadata_age_us + reaction_us)
+        is_kafkas = "coordinator" in (header.kafka_code or {}).get("parts", ())
+        regex_us = _KAFKAS_REGEX_INTERVAL_US if is_kafkas else 0
+        return cls(reaction_us, poll_us + reaction_us, metadata_age_us + reaction_us, regex_us)
 
 
 class Deviation(NamedTuple):
@@ -100,6 +107,9 @@ class GroupComparison:
         if changes_us and self._now_us - max(changes_us) < self._deadlines.reaction_us:
             self.unchecked = NOT_YET_DUE  # the group is still reacting to a created or deleted partition
             return None
+        if self._may_await_matches():
+            self.unchecked = NOT_YET_DUE
+            return None
         for topic in topics:
             for partition in self._topics.partitions_of(topic):
                 if deviation := self._owner_deviation(partition):
@@ -109,6 +119,15 @@ class GroupComparison:
             self.unchecked = NOT_OBSERVED  # the others may be waiting for the consumer that reports nothing
             return None
         return deviation
+
+    def _may_await_matches(self) -> bool:
+        """Return whether a regular expression, or one of its topics, is newer than the coordinator must know."""
+        group, deadlines = self._group, self._deadlines
+        topics = [topic for state in self._states if state.member in group.regex_members for topic in state.topics]
+        if not topics or not deadlines.regex_us:
+            return False
+        changed_us = max(group.regex_us, *(self._topics.changed_us.get(topic, 0) for topic in topics))
+        return self._now_us - changed_us < deadlines.regex_us + deadlines.reaction_us
 
     def _owner_deviation(self, partition: str) -> Deviation | None:
         owners = [str(consumer) for consumer in self._members if partition in consumer.owned]

@@ -24,6 +24,9 @@ __consumer_offsets, or if that partition has lost a membership record of a membe
 - After a downgrade without a rebalance no member watches the topics, so the partitions that were new then may stay
   without an owner until the next generation.
 
+*GroupEventuallyConverges.* Kafka's own coordinator resolves regular expressions at most every ten seconds. For that
+much longer after a new expression or a change of its topics, the group's owners are counted as not checked.
+
 *GroupEventuallyConverges.* If only some consumers of a run report their partitions, a partition without an owner or an
 unreached target in a group with one of the others is counted as `not-observed`. Those that report must still join, and
 must not share a partition.

@@ -32,6 +32,10 @@ class GroupActivity:
     loaded_us: int = 0
     #: The group's state at that coordinator, if the group uses the consumer protocol (KIP-848).
     snapshot: ev.ConsumerGroupChanged | None = None
+    #: The members whose last subscription is a regular expression, the newest such expression, and since when.
+    regex_members: set[str] = field(default_factory=set)
+    regex: str = ""
+    regex_us: int = 0
 
     # The other fields are about the classic protocol.
     #: member id -> its last JoinGroup before the heal
@@ -112,6 +116,14 @@ class GroupTracker(EventRouter):
     def _on_request(self, event: ev.GroupRequest) -> None:
         if event.api == "join" and self._state.faults.heal is None and event.key in self.groups:
             self.groups[event.key].joins_us[event.member] = event.time_us
+        if event.regex is None or (group := self.groups.get(event.key)) is None:
+            return
+        if not event.regex:
+            group.regex_members.discard(event.member)
+            return
+        group.regex_members.add(event.member)
+        if event.regex != group.regex:
+            group.regex, group.regex_us = event.regex, event.time_us
 
     @handles()
     def _on_coordinator(self, event: ev.ConsumerGroupChanged | ev.GroupGeneration | ev.GroupMemberRemoved) -> None:

@@ -136,6 +136,8 @@ def check_groups(config: EffectiveConfig, mode: Mode, workload: Sequence[Op]) ->
         )
     for index, operation in enumerate(workload):
         is_remote = (operation.protocol or client.group_protocol.lower()) == CONSUMER
+        if operation.by_regex and not is_remote and operation.f in ("poll", "subscribe"):
+            raise InputError(f'operation {index}: by_regex needs the consumer protocol; add "protocol": "consumer"')
         known = kafka.group_consumer_assignor_names if is_remote else CLIENT_ASSIGNORS
         if not set(assignor_names(operation.assignor or "")) <= set(known):
             raise InputError(

@@ -95,7 +95,7 @@ def with_regex(workload: Operations, rng: Stream, may_have_several: bool) -> Ope
     """
 
     def uses_regex(operation: Op) -> bool:
-        if operation.f not in ("subscribe", "poll") or operation.group not in GROUPS:
+        if operation.f not in ("subscribe", "poll") or operation.group not in GROUPS or operation.protocol == CLASSIC:
             return False
         return tuple(operation.topics) == TOPICS or (may_have_several and rng.chance(1, 2))
 

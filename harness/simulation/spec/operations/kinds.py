@@ -126,7 +126,9 @@ _MEMBER = (
     OperationField("restart", any_case("leave", "crash"), "First replace the consumer with a new one."),
 )
 _AUTO_COMMIT = OperationField("auto_commit", FLAG, "`enable.auto.commit`.")
-_BY_REGEX = OperationField("by_regex", FLAG, "With the consumer protocol, send the topics as a regular expression.")
+_BY_REGEX = OperationField(
+    "by_regex", FLAG, "If it subscribes, a KIP-848 member sends `topics` as a regular expression."
+)
 _CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.

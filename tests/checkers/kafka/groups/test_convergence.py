@@ -52,6 +52,28 @@ def test_a_repeated_join_has_its_own_timeout(member, second, expected):
     assert rules_at(history, second) == expected
 
 
+@pytest.mark.parametrize(
+    ("parts", "regex", "second", "expected"),
+    [
+        (["coordinator"], "t", 20, []),
+        (["coordinator"], "t", 21, [RULE]),
+        (["coordinator"], "", 20, [RULE]),
+        (["controller"], "t", 20, [RULE]),
+    ],
+)
+def test_only_kafkas_coordinator_gets_ten_seconds_to_resolve_a_regex(parts, regex, second, expected):
+    history = with_consumer("subscribed")
+    history.header.kafka_code = {"parts": parts}
+    partition = {"topic_id": "t", "partition": 0, "replicas": [11], "isr": [11], "leader": 11}
+    topic = (2, "TopicRecord", {"name": "t", "topic_id": "t"})
+    history.applied(1, 4, "four", topic, (3, "PartitionRecord", {**partition, "leader_epoch": 0, "partition_epoch": 0}))
+    history.observe("consumer-state", 1001, consumer_state("joined") | {"topics": ["t"]}, "g", at_us=2 * SECOND)
+    request = {"request": 1, "api": "consumer-heartbeat", "member": "a", "instance": None, "regex": regex}
+    history.observe("group-request", 11, request, "g", at_us=9 * SECOND)
+    heal(history)
+    assert rules_at(history, second) == expected
+
+
 @pytest.mark.parametrize(("loaded", "second", "expected"), [(0, 15, []), (0, 17, [RULE]), (1, 15, [RULE])])
 def test_a_new_coordinator_of_the_group_starts_the_sessions_again(loaded, second, expected):
     history = with_consumer("subscribed")

@@ -12,8 +12,10 @@ from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import expires_offsets, with_generated_cluster
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
+from fencepost.histories.workload import Op
 from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
@@ -150,3 +152,12 @@ def test_a_seed_with_uneven_returns_sends_a_broker_its_new_epoch_before_zookeepe
         if any(early):
             break
     assert any(early)
+
+
+def test_a_seed_with_regex_subscriptions_has_them_only_for_the_consumer_protocol():
+    seed = next(seed for seed in range(100) if Feature.REGEX_SUBSCRIPTIONS in features_of("kraft", seed))
+    spec = Execution(RunSpec(seed, draws_cluster=True, consumer_properties={"group.protocol": "consumer"})).spec
+    check_spec(spec, "the seed")
+    by_regex = next(one for one in spec.operations if one.by_regex)
+    with pytest.raises(InputError, match="by_regex needs the consumer protocol"):
+        check_spec(spec.with_operations([by_regex | Op(protocol="classic", assignor="range")]), "the schedule")
