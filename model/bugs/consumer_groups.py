@@ -425,7 +425,13 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFalseRefusal",),
         (UpgradeNeedsProtocol,),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            read=("4.3.0",),
+            note="The classes of 4.4.0 also throw in a later rebalance, if a new member lacks the former assignor. "
+            "The model does not.",
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",

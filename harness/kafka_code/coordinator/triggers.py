@@ -121,19 +121,26 @@ def _timeouts_after_leaving(history: _History) -> Iterator[Act]:
 
 
 def _early_upgrades(history: _History) -> Iterator[Act]:
-    """A member of the consumer protocol joins while a classic member waits for a generation."""
-    exchanges, upgrades = Exchanges(), set[int]()
-    for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.NodeStopped):
+    """A member of the consumer protocol joins while a classic group rebalances. That lasts until the rebalance ends."""
+    exchanges, rebalancing = Exchanges(), set[tuple[int, str]]()
+    for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.GroupGeneration, ev.NodeStopped):
         exchanges.feed(event)
-        if isinstance(event, ev.GroupRequest) and (event.api, event.generation) == _JOIN:
-            apis = [one.api for one in exchanges.waiting(ev.GroupRequest, event.node, event.key)]
-            if "join" in apis and history.consumer_group(event) is None:
-                upgrades.add(event.index)
-        elif isinstance(event, ev.GroupResponse) and exchanges.answered.index in upgrades:
-            # The rule blames the consumer's operation, which fails a little later.
-            ends = (one for one in history.later(event.index, ev.KafkaOperation) if _fails_with(one, event))
-            if event.error == errors.UNKNOWN_SERVER_ERROR:
-                yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, next(ends, event).time_us)
+        if isinstance(event, ev.GroupRequest) and event.api == "join":
+            rebalancing.add((event.node, event.key))
+        elif isinstance(event, ev.GroupGeneration):
+            rebalancing.discard((event.node, event.key))
+        elif isinstance(event, ev.GroupResponse) and event.error == errors.UNKNOWN_SERVER_ERROR:
+            request = exchanges.answered
+            is_upgrade = (request.api, request.generation) == _JOIN and history.consumer_group(request) is None
+            if is_upgrade and (event.node, event.key) in rebalancing:
+                yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
+
+
+def _end_of_failed_upgrade(history: _History, response: ev.GroupResponse) -> int | None:
+    """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
+    failures = (one for one in history.later(response.index, ev.KafkaOperation) if _fails_with(one, response))
+    end = next(history.later(response.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=response.key), None)
+    return None if end is None else max(end.time_us, next(failures, response).time_us)
 
 
 def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> bool:
@@ -220,7 +227,10 @@ def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
 
 
 def _inherited_regexes(history: _History) -> Iterator[Act]:
-    """A static member joins without a regular expression, which its predecessor had. That lasts until its removal."""
+    """A static member joins without a regular expression, which its predecessor had.
+
+    That lasts until it sends one, or is removed.
+    """
     last_sent: dict[tuple[str, str | None], ev.GroupRequest] = {}
     for request in (one for one in history.all(ev.GroupRequest) if one.instance is not None):
         instance = request.key, request.instance
@@ -229,9 +239,13 @@ def _inherited_regexes(history: _History) -> Iterator[Act]:
             last_sent[instance] = request
         elif is_join and (former := last_sent.pop(instance, None)) and former.regex:
             removals = history.later(former.index, ev.GroupMemberRemoved, key=request.key)
-            ends = (one.time_us for one in removals if one.instance == request.instance and one.why != "replaced")
+            requests = history.later(request.index, ev.GroupRequest, key=request.key)
+            ends = [
+                *(one.time_us for one in removals if one.instance == request.instance and one.why != "replaced"),
+                *(one.time_us for one in requests if one.instance == request.instance and one.regex is not None),
+            ]
             flaw = "KAFKA-19720" if request.api == "join" else "STATIC-KEEPS-REGEX"
-            yield Act(request.time_us, flaw, request.key, next(ends, None))
+            yield Act(request.time_us, flaw, request.key, min(ends, default=None))
 
 
 def _late_heartbeats(history: _History) -> Iterator[Act]:
