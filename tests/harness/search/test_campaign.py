@@ -250,7 +250,8 @@ def test_the_text_of_a_campaign(config, capsys):
     assert re.search(r"runs 20/20 seeds in 0:\d\d; kraft, 3 controllers, 3 brokers, 15 s simulated each", text)
     assert "seed 7 also broke LogMatching" in text
     assert "seed 14 fencepost replay store/kraft-14" in text
-    assert f"1 of {len(kinds_of('kraft') + kinds_of_features('kraft'))} kinds of fault, 19 controller failovers" in text
+    kinds = {*kinds_of("kraft"), *kinds_of_features("kraft")}
+    assert f"1 of {len(kinds)} kinds of fault, 19 controller failovers" in text
 
 
 @pytest.mark.parametrize(("kind", "is_sent"), [(GapKind.CRASH, True), (GapKind.WORKER_DIED, False)])
