@@ -12,7 +12,8 @@ gives up its leader five times a second. Every service still works at the end of
 *NoNeedlessDisruption.* A disruption is counted as not checked if a timeout that it depends on is too close to its
 heartbeat interval, or if the run simulates processing times: an overloaded cluster may miss its timeouts. So is the
 expulsion of a group's member that may still be asking an unsettled broker for its coordinator, or whom an ACL does not
-allow to ask.
+allow to ask. A classic member sends no heartbeats during its JoinGroup, so it is also excused until that request times
+out, if a fault has hit the broker that held it.
 
 *NoNeedlessDisruption.* Of a partition, it checks only that no settled follower falls behind. MetadataChangeRequested,
 ElectionIsClean and OnlyLaggingReplicasLeave check the changes of its leader and ISR, during faults too.
@@ -80,6 +81,8 @@ class Disruptions(BaseChecker):
         self._members: dict[tuple[str, str], ev.GroupHeartbeats] = {}
         #: (group, member) -> its last heartbeat
         self._heard: dict[tuple[str, str], ev.GroupRequest] = {}
+        #: (group, member) -> its JoinGroup, until its next request shows that the response has arrived
+        self._joins: dict[tuple[str, str], ev.GroupRequest] = {}
 
     @property
     def is_applicable(self) -> bool:
@@ -237,8 +240,13 @@ class Disruptions(BaseChecker):
 
     @handles()
     def _on_group_request(self, event: ev.GroupRequest) -> None:
+        member = event.key, event.member
         if "heartbeat" in event.api:
-            self._heard[event.key, event.member] = event
+            self._heard[member] = event
+        if event.api == "join":
+            self._joins[member] = event
+        elif event.api in ("sync", "heartbeat"):
+            self._joins.pop(member, None)
 
     def _check_expulsion(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> None:
         """Check the session timeout of a member whose client was sending heartbeats.
@@ -255,11 +263,23 @@ class Disruptions(BaseChecker):
             return
         everyone = (*involved, *self.state.metadata.brokers, *self.header.brokers)
         could_find = self._are_settled(everyone, event, "groups") and not self._was_lookup_denied(event, sending)
-        if could_find or self._had_found_coordinator(event, involved):
+        if (could_find or self._had_found_coordinator(event, involved)) and not self._awaits_lost_join(event):
             what = f"member {event.member} was expelled from group {event.key}"
             self._report(event, what, event.node, sending.index, timeouts=("member",))
         else:
             self.skip(NEEDLESS, POSTPONED)
+
+    def _awaits_lost_join(self, event: ev.GroupMemberExpired) -> bool:
+        """Whether the member may still wait for a JoinGroup that a fault has lost.
+
+        A broker that loses power closes no connection, so the client notices only by its timeout.
+        """
+        join = self._joins.get((event.key, event.member))
+        if join is None or self.state.faults.undisturbed_since((join.node,)) <= join.time_us:
+            return False
+        limits_us = self.header.recovery_us
+        rejoined_us = join.time_us + (join.rebalance_timeout_us or 0) + limits_us["clients"] + limits_us["groups"]
+        return event.time_us <= rejoined_us
 
     def _was_lookup_denied(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> bool:
         """Whether an ACL has refused a FindCoordinator for the group since the member's last heartbeat.

@@ -50,9 +50,9 @@ def change(history: WrittenHistory, **fields: Any) -> None:
     history.applied(101, 4, "e", (3, "PartitionChangeRecord", {"topic_id": "id", "partition": 0, **fields}))
 
 
-def expel(history: WrittenHistory) -> None:
+def expel(history: WrittenHistory, at_us: int | None = None) -> None:
     value = {"member": "m", "timer": "session", "partition": "a-0", "waited_us": 1_000}
-    history.observe("group-member-expired", 1, value, key="g")
+    history.observe("group-member-expired", 1, value, key="g", at_us=at_us)
 
 
 def broken(history: WrittenHistory) -> list[str]:
@@ -168,6 +168,34 @@ def test_another_broker_explains_an_expulsion_only_until_the_member_has_found_it
         assert broken(history) == ["NoNeedlessDisruption"]
     else:
         assert left_out(history) == ["postponed-by-fault"]
+
+
+@pytest.mark.parametrize(
+    ("steps", "late_us", "is_wrong"),
+    [
+        ("join fault", 0, False),
+        ("join fault", 1, True),
+        ("fault join", 0, True),
+        ("join fault sync", 0, True),
+        ("join", 0, True),
+    ],
+)
+def test_a_member_whose_join_was_lost_may_be_expelled_until_it_times_out(
+    steps: str, late_us: int, is_wrong: bool
+) -> None:
+    history = cluster("kraft")
+    for step in steps.split():
+        history.now_us += 100_000
+        if step == "fault":
+            history.observe("node-paused", 2)
+            history.observe("node-resumed", 2)
+        else:
+            request = {"request": 1, "api": step, "member": "m", "instance": None, "rebalance_timeout_us": 30_000_000}
+            history.observe("group-request", 2, request, "g")
+    limits_us = history.header["recovery_us"]
+    joined_us = next(event.time_us for event in history.recorder.events if event.f == "group-request")
+    expel(history, joined_us + 30_000_000 + limits_us["clients"] + limits_us["groups"] + late_us)
+    assert broken(history) == ["NoNeedlessDisruption"] * is_wrong
 
 
 @pytest.mark.parametrize(("group", "user", "is_wrong"), [("g", "a", False), ("g", "b", True), ("other", "a", True)])
