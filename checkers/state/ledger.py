@@ -242,11 +242,15 @@ class Ledger(ReplicaState):
 
     @handles()
     def _produce_answered(self, event: ev.ProduceAnswered) -> None:
-        # A real client's retry has another name than the batch in the log.
-        if event.error is not None or event.acks != ev.ACKS_ALL or event.duplicate:
+        if event.error is not None or event.acks != ev.ACKS_ALL:
             return
         (partition, log), epoch = self._replica(event), event.leader_epoch
         base, records = event.base_offset, event.records
+        if event.duplicate:
+            # A real client's retry has another name than the batch in the log.
+            if [entry.record for entry in log.entries[base : base + len(records)]] == list(records):
+                self._acknowledge(partition, base, records, epoch, event)
+            return
         leader = partition.leaders.get(log.node)
         if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):
             partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base : base + len(records)])

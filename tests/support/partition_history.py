@@ -269,11 +269,11 @@ class PartitionHistory:
             partition_epoch=partition_epoch,
         )
 
-    def answers(self, node: int, epoch: int, base: int, *records: str) -> None:
+    def answers(self, node: int, epoch: int, base: int, *records: str, **how: bool) -> None:
         self.about(
             "produce-answered",
             node,
-            {"base_offset": base, "end_offset": base + len(records), "acks": -1, "records": list(records)},
+            {"base_offset": base, "end_offset": base + len(records), "acks": -1, "records": list(records), **how},
             leader_epoch=epoch,
         )
 

@@ -82,6 +82,16 @@ def test_a_record_that_a_deposed_leader_acknowledges_is_fine_where_the_new_one_b
     assert history.rules() == {}
 
 
+@pytest.mark.parametrize(("retry", "is_required"), [("r2", True), ("a real client's retry", False)])
+def test_the_acknowledgement_of_a_duplicate_counts_if_it_names_the_record(retry: str, is_required: bool) -> None:
+    history = committed()
+    history.writes(1, 0, "r2", role="leader")
+    history.commit(history.change((2, 3), 3))
+    history.leads(3, 1, (2, 3))
+    history.answers(1, 0, 2, retry, duplicate=True)
+    assert history.rules() == ({"LeaderCompleteness": 1, "NoAckedRecordLost": 1} if is_required else {})
+
+
 def test_the_check_waits_until_the_controller_reports_the_election() -> None:
     history = committed()
     history.asks("elect-leader", KEY, {"election_type": "unclean"})
