@@ -175,7 +175,7 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
 
     keeps_release: the seed does not choose the newest release.
     """
-    if not spec.draws_cluster and uses_transactions(spec) and not uses_transactions(replace(spec, keeps_theme=False)):
+    if not spec.draws_cluster and uses_transactions(spec) and not _asks_for_transactions(spec):
         return _with_transactions_of_theme(spec)
     # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
@@ -200,6 +200,11 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
         # A named release decides about eligible leader replicas, so the seed must not.
         needed = {_ELR_SETTING: "false"} | spec.release.with_defaults(needed)
     return _with_opt_in_faults(_with_settings(replace(spec, shape=shape), rng, needed), needed)
+
+
+def _asks_for_transactions(spec: RunSpec) -> bool:
+    """Return whether the run would have transactions without the seed's features and theme."""
+    return uses_transactions(replace(spec, draws_cluster=False, keeps_theme=False))
 
 
 def _with_transactions_of_theme(spec: RunSpec) -> RunSpec:
@@ -394,7 +399,7 @@ def _transaction_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, st
         settings |= random_settings(rng, PRODUCER_EXPIRY_RANGES, 1, fixed)
     # ZooKeeper mode has only version 1. There it counts as generated if only the seed has asked for transactions, and
     # the clients then avoid its known risk.
-    is_chosen = rng.chance(1, 4) if spec.mode == "kraft" else not uses_transactions(replace(spec, draws_cluster=False))
+    is_chosen = rng.chance(1, 4) if spec.mode == "kraft" else not _asks_for_transactions(spec)
     if is_chosen and TRANSACTION_VERSION not in fixed:
         settings[TRANSACTION_VERSION] = "1"
     return settings

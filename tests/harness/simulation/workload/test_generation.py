@@ -40,6 +40,12 @@ def test_many_default_seeds_have_transactions_of_each_version_and_each_group_pro
     assert sum("partition.assignment.strategy" in spec.consumer_properties for spec in specs) >= 12
 
 
+def test_each_seed_with_transactions_on_zookeeper_has_chosen_version_1() -> None:
+    seeds = (RunSpec(seed=seed, mode="zk", draws_cluster=True, keeps_theme=True) for seed in range(30))
+    specs = filter(uses_transactions, map(with_generated_cluster, seeds))
+    assert {spec.sources.get("transaction.version") for spec in specs} == {"drawn from the seed"}
+
+
 def test_only_a_version_1_that_the_seed_chose_gets_a_new_producer_for_each_transaction() -> None:
     chosen = next(cluster(seed) for seed in range(100) if "transaction.version" in cluster(seed).properties)
     asked = RunSpec(seed=chosen.seed, draws_cluster=True, properties={"transaction.version": "1"})
