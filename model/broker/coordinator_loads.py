@@ -132,8 +132,9 @@ class LoadingCoordinator(Generic[S]):
     def _tell(self, work: Callable[..., None], partition: int, *args: Any) -> None:
         """Let the coordinator handle a change of role in a later event."""
         due_us = self._node.now_us + self._handover_us()
-        if self.keeps_order():
-            due_us = self._told_at_us[partition] = max(due_us, self._told_at_us.get(partition, 0))
+        last_us = self._told_at_us[partition] = max(due_us, self._told_at_us.get(partition, 0))
+        if due_us < last_us and self.keeps_order():
+            due_us = last_us
         self._node.schedule(due_us - self._node.now_us, work, partition, *args)
 
     def _handover_us(self) -> int:
