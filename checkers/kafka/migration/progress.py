@@ -141,6 +141,12 @@ class DuringMigration(DuringFaults):
             return self._quorums
         return [*self._quorums, self.header.controllers]
 
+    def _has_lost_majority(self) -> bool:
+        """Whether no controller can be elected. After a rollback, that does not depend on the quorum."""
+        if self._is_zookeeper_mode and not self._is_claimed_by_quorum():
+            return not can_ensemble_elect(self.state)
+        return super()._has_lost_majority()
+
     def _is_claimed_by_quorum(self) -> bool:
         """Whether a KRaft controller may hold /controller in ZooKeeper.
 

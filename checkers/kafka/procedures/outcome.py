@@ -29,6 +29,7 @@ from fencepost.checkers.kafka.procedures.notes import suspension_notes
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US, ISR
 from fencepost.checkers.kafka.recovery.services import SERVICES, STALE
 from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -217,7 +218,7 @@ class ProcedureOutcome(ProcedureChecker):
             self.blame(STEP_ENDS, message, self.steps[-1], self.steps[-1])
             return
         self.compared(WORKS, len(self._served) + len(end.known_topics))
-        problems += [*self._of_clients(heal), *self._of_metadata(end)]
+        problems += [*self._of_controller(), *self._of_clients(heal), *self._of_metadata(end)]
         if not self.has_acted and any(result.violations for result in self.results):
             return
         # The first problem usually causes the others.
@@ -246,6 +247,12 @@ class ProcedureOutcome(ProcedureChecker):
             if began and self.steps and self._step_of(began) < self._step_of(problems[0][0]):
                 problems.insert(0, (began, f"node {node} {unready[node]}"))
         yield from problems
+
+    def _of_controller(self) -> Iterator[tuple[Event, str]]:
+        """Yield the loss of a majority. The rules of recovery are skipped then, and no node's settings need show it."""
+        if lost_majority(self.state).reason is not None:
+            began = self.since(lambda health: not (health.quorum_leaders and health.ensemble_leaders))
+            yield began or self.healths[-1], "no controller can be elected any more"
 
     def _step_of(self, event: Event) -> int:
         return self.state.policy.steps.at(event.index).step

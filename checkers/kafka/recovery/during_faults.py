@@ -232,13 +232,12 @@ class DuringFaults(DeadlineChecker):
             if state.leader == event.node:
                 self._restart_election(name, state.leader, event)
 
+    def _has_lost_majority(self) -> bool:
+        return lost_majority(self.state).reason is not None
+
     def finish(self) -> Result:
         """Note for how long the rules were suspended, and whether the run has ended without a controller."""
-        if (
-            self.is_applicable
-            and self.state.faults.end
-            and (self._controller is None or lost_majority(self.state).reason)
-        ):
+        if self.is_applicable and self.state.faults.end and (self._controller is None or self._has_lost_majority()):
             self.claim_of(CONTROLLER).count(Count.ENDS_WITHOUT_CONTROLLER)
         total_us, kinds, next_us = 0, set(), self.now_us
         for event, until_us in reversed(self._suspensions):

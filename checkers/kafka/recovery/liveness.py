@@ -174,7 +174,8 @@ class Liveness(RecoveryChecker):
         if heal is None or not self._has_had_time(heal, end):
             return
         if not self._is_at_rest(heal, end):
-            self._skip_unfinished_migration(read(Operator, end.operator or {}))
+            if end.operator:  # A procedure is checked on the side that decides.
+                self._skip_unfinished_migration(read(Operator, end.operator))
             return
         self._survivors = survivors = Survivors(self.header, self.state)
         for broker, event in survivors.unregistered.items():

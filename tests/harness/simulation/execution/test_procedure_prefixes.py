@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from command_line import in_process
 
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.runs.result import RunResult, check_events
@@ -41,11 +42,21 @@ def test_no_prefix_breaks_a_rule(name: str, steps: int, tmp_path: Path) -> None:
     assert (broken(result.results), result.verdict) == ([], "valid")
 
 
-@pytest.mark.soak
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "steps"), WITHOUT_CONTROLLER)
 def test_a_rollback_cannot_pause_while_it_has_no_controller(name: str, steps: int, tmp_path: Path) -> None:
     (message,) = broken(result_of(BUILT_IN[name] | {"steps": BUILT_IN[name]["steps"][:steps]}, tmp_path).results)
-    assert message.startswith(f"The cluster does not work since step {steps} ")
+    assert message == "The cluster does not work since step 6 (stop-quorum): no controller can be elected any more."
+
+
+@pytest.mark.slow
+def test_a_whole_rollback_ends_with_a_controller_and_a_checked_recovery(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    fencepost = in_process(monkeypatch, capsys)
+    status, output, _ = fencepost("run", "--repaired", "--schedule", "migrate-and-roll-back", "--store", tmp_path)
+    assert (status, output.splitlines()[0]) == (0, "VALID: 1 run without any fault")
+    assert "not checked" not in output
 
 
 def with_one_broker_in_kraft() -> dict:
