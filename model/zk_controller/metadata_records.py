@@ -144,10 +144,18 @@ class MetadataRecords:
     def _on_topic(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
         names = path.split("/")[3:]
         if len(names) == 1:
-            return self._on_assignments(names[0], data)
+            lost = self._forget(names[0]) if data is not None and version == 0 else []
+            return [*lost, *self._on_assignments(names[0], data)]
         if len(names) == 4:
             return self._on_state((names[0], int(names[2])), data, version)
         return []
+
+    def _forget(self, topic: str) -> list[Any]:
+        """Remove the topic before its creation. It exists only if the ensemble has lost it, as in a split."""
+        if topic not in self._topic_ids:
+            return []
+        self._states = {partition: state for partition, state in self._states.items() if partition[0] != topic}
+        return self._on_assignments(topic, None)
 
     def _on_assignments(self, topic: str, data: Any) -> list[Any]:
         before = self._assignments.pop(topic, {})

@@ -68,6 +68,14 @@ def test_a_topic_is_removed_with_its_own_znode():
     ]
 
 
+def test_a_topic_that_the_ensemble_has_lost_is_replaced_by_its_next_creation():
+    again = create(znodes.topic_path("orders"), TOPIC._replace(topic_id="orders@2"))
+    assert [record for _, record in with_topic().apply(3, again)] == [
+        kraft.RemoveTopicRecord("orders@1"),
+        kraft.TopicRecord("orders", "orders@2"),
+    ]
+
+
 def test_a_broker_registers_once_and_goes_with_its_session():
     records, path, data = MetadataRecords(), znodes.broker_path(1), znodes.BrokerZnode(1, "1-a")
     registration = MultiTxn((create(path, data), SetDataTxn(path, data, 1)))
