@@ -362,13 +362,22 @@ class ClientProcess(Node):
         self, operation: Operation, topic: str, partition: int, then: Callable[..., None], args: tuple[Any, ...]
     ) -> None:
         if operation.is_open:
-            self.ask_metadata(self._on_looked, operation, topic, partition, then, args)
+            place = topic, partition
+            self.ask(self.any_broker(), "metadata", MetadataRequest(), self._on_looked, operation, place, then, args)
 
     def _on_looked(
-        self, operation: Operation, topic: str, partition: int, then: Callable[..., None], args: tuple[Any, ...]
+        self,
+        response: MetadataResponse | None,
+        operation: Operation,
+        place: tuple[str, int],
+        then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
-        absent = partition >= (self.metadata.partitions_of(topic) or 0)
-        operation.absences = operation.absences + 1 if absent else 0
+        topic, partition = place
+        if response is not None:
+            self.metadata.update(response, self.scheduler.now_us)
+            is_absent = partition >= (self.metadata.partitions_of(topic) or 0)
+            operation.absences = operation.absences + 1 if is_absent else 0
         self.with_leader(operation, topic, partition, then, *args)
 
 
