@@ -34,7 +34,7 @@ def lost_majority(state: SharedState) -> Cause:
         fates = dict.fromkeys(sorted(state.faults.failed.intersection(state.voters.known)), "stays down")
         why = ", ".join(f"{voter} {fate}" for voter, fate in (state.voters.why_lost() | fates).items())
         return Cause(MAJORITY_LOST, f"No voter can get a majority of votes{f', because {why}' if why else ''}")
-    if not can_ensemble_elect(state) and not _has_begun(state, "finalise-controller"):
+    if not can_ensemble_elect(state) and _needs_ensemble(state):
         gone = sorted(state.faults.failed.intersection(state.timeline.header.zookeepers))
         return Cause(MAJORITY_LOST, f"The ZooKeeper servers {gone} are gone for good, and no majority is left")
     return NO_CAUSE
@@ -63,5 +63,8 @@ def _needs_quorum(state: SharedState) -> bool:
     return state.timeline.is_quorum_in_control
 
 
-def _has_begun(state: SharedState, step: str) -> bool:
-    return any(begun.step == step for begun in state.timeline.all(ev.MigrationStep))
+def _needs_ensemble(state: SharedState) -> bool:
+    """Whether no migration was finalised, by the simulated operator or by the steps of a procedure."""
+    if (health := state.timeline.last(NOW, ev.ClusterHealth)) is not None:
+        return health.ensemble_leaders is not None
+    return all(begun.step != "finalise-controller" for begun in state.timeline.all(ev.MigrationStep))

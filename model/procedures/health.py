@@ -116,8 +116,9 @@ class Health:
 
     @property
     def unready(self) -> dict[int, str]:
-        """Each node that should run and does not work -> the reason."""
-        return {node.node_id: reason for node in self._enabled if (reason := self.why_unready(node))}
+        """Each node that should run and does not work -> the reason. ZooKeeper need not, once no node uses it."""
+        needed = [node for node in self._enabled if self._needs_ensemble or not node.settings.is_zookeeper]
+        return {node.node_id: reason for node in needed if (reason := self.why_unready(node))}
 
     @property
     def topics(self) -> list[str] | None:

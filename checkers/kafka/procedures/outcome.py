@@ -250,9 +250,10 @@ class ProcedureOutcome(ProcedureChecker):
 
     def _of_controller(self) -> Iterator[tuple[Event, str]]:
         """Yield the loss of a majority. The rules of recovery are skipped then, and no node's settings need show it."""
-        if lost_majority(self.state).reason is not None:
+        if (cause := lost_majority(self.state)).reason is not None:
             began = self.since(lambda health: not (health.quorum_leaders and health.ensemble_leaders))
-            yield began or self.healths[-1], "no controller can be elected any more"
+            step = self.state.policy.steps.at((began or self.healths[-1]).index)
+            yield step, f"it cannot elect a controller. {cause.explanation}"
 
     def _step_of(self, event: Event) -> int:
         return self.state.policy.steps.at(event.index).step

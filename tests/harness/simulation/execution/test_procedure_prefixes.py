@@ -46,7 +46,7 @@ def test_no_prefix_breaks_a_rule(name: str, steps: int, tmp_path: Path) -> None:
 @pytest.mark.parametrize(("name", "steps"), WITHOUT_CONTROLLER)
 def test_a_rollback_cannot_pause_while_it_has_no_controller(name: str, steps: int, tmp_path: Path) -> None:
     (message,) = broken(result_of(BUILT_IN[name] | {"steps": BUILT_IN[name]["steps"][:steps]}, tmp_path).results)
-    assert message == "The cluster does not work since step 6 (stop-quorum): no controller can be elected any more."
+    assert message.startswith("The cluster does not work since step 6 (stop-quorum): it cannot elect a controller.")
 
 
 @pytest.mark.slow
@@ -57,6 +57,19 @@ def test_a_whole_rollback_ends_with_a_controller_and_a_checked_recovery(
     status, output, _ = fencepost("run", "--repaired", "--schedule", "migrate-and-roll-back", "--store", tmp_path)
     assert (status, output.splitlines()[0]) == (0, "VALID: 1 run without any fault")
     assert "not checked" not in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("steps", "verdict"), [(4, "invalid"), (5, "valid")])
+def test_zookeeper_may_lose_its_majority_only_after_the_migration(steps: int, verdict: str, tmp_path: Path) -> None:
+    stopping = [*BUILT_IN["migrate"]["steps"][:steps], {"do": "stop", "node": [201, 202]}]
+    assert result_of(BUILT_IN["migrate"] | {"steps": stopping}, tmp_path).verdict == verdict
+
+
+@pytest.mark.slow
+def test_a_client_that_reaches_no_broker_does_not_call_its_topic_unknown(tmp_path: Path) -> None:
+    result = result_of({"mode": "kraft", "steps": [{"do": "stop", "node": "brokers"}]}, tmp_path)
+    assert {rule for one in result.results for rule in one.counts} == {"ProcedureLeavesWorkingCluster"}
 
 
 def with_one_broker_in_kraft() -> dict:
