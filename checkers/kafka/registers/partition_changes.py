@@ -58,15 +58,17 @@ class PartitionChanges:
         before, after, key = change.before, change.after, key_of(change.partition)
         if after.leader != NO_LEADER and after.leader not in before.isr and after.isr == (after.leader,):
             return  # ElectionIsClean checks it.
-        if not self._is_proposed(change):
+        is_proposed = self._is_proposed(change)
+        if not is_proposed:
             for member in after.isr:
                 if member not in before.isr and member != after.leader and not self._is_unclean_revert(change):
                     yield f"added broker {member} to the ISR of {key}", ADD_FOLLOWER
             for member in before.isr:
                 if member not in after.isr and not self._must_leave(change, member):
                     yield f"removed broker {member} from the ISR of {key}", REMOVE_FOLLOWER
+        has_resigned = is_proposed and before.leader not in after.isr
         if before.leader not in (NO_LEADER, after.leader) and not (
-            self._must_leave(change, before.leader) or self._is_election_due(change)
+            has_resigned or self._must_leave(change, before.leader) or self._is_election_due(change)
         ):
             yield f"replaced broker {before.leader} as the leader of {key}", CHOOSE_LEADER
 

@@ -122,7 +122,9 @@ def test_a_proposal_is_short_and_uses_only_public_names(name: str) -> None:
 @pytest.mark.parametrize(
     "name",
     [
-        name if name in ("older_epoch_unsafe", "broker_lease") else pytest.param(name, marks=pytest.mark.soak)
+        name
+        if name in ("older_epoch_unsafe", "broker_lease", "handover")
+        else pytest.param(name, marks=pytest.mark.soak)
         for name in CASES
     ],
 )
