@@ -7,6 +7,8 @@ use the settings that it has read last, so without this one it could delete reco
 only while the broker and all ZooKeeper servers are healthy, and have had time to recover from earlier faults.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, ZK, Layer
@@ -14,6 +16,7 @@ from fencepost.checkers.kafka.deadlines import Deadline, DeadlineChecker, timed_
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 
 IN_TIME = timed_rule(
@@ -34,6 +37,7 @@ class SettingsArrival(DeadlineChecker):
     name = "settings-arrival"
     claim = ClaimKind.RECOVERY
     rules = (IN_TIME,)
+    due = MappingProxyType({IN_TIME: ev.ZkCommitted})
     needs = frozenset({ev.SettingsReceived.F, ev.ZkCommitted.F})
 
     @classmethod
@@ -55,13 +59,18 @@ class SettingsArrival(DeadlineChecker):
         #: broker -> the resources that its process has read
         self._read: dict[int, set[str]] = {}
 
+    def is_due(self, event: Event) -> bool:
+        """Whether settings were announced while a broker certainly ran."""
+        if not isinstance(event, ev.ZkCommitted) or not _announced(event):
+            return False
+        last = self.state.timeline.last(event.index, ev.BrokerState, ev.NodeStopped)
+        return isinstance(last, ev.BrokerState) and last.state == "RUNNING"
+
     @handles()
     def _on_commit(self, commit: ev.ZkCommitted) -> None:
-        for parent, _, name in (path.rpartition("/") for path in commit.announces):
-            if parent not in _TYPES:
-                continue
-            resource = f"{_TYPES[parent]}:{'' if name == _DEFAULTS else name}"
-            if _TYPES[parent] == "broker":
+        for kind, name in _announced(commit):
+            resource = f"{kind}:{'' if name == _DEFAULTS else name}"
+            if kind == "broker":
                 self._of_brokers[resource] = None
             for broker in self._running:
                 self.start(self._deadline, commit, broker, resource)
@@ -87,3 +96,9 @@ class SettingsArrival(DeadlineChecker):
         self._running.pop(event.node, None)
         self._read.pop(event.node, None)
         self.stop_all(event.node)
+
+
+def _announced(commit: ev.ZkCommitted) -> list[tuple[str, str]]:
+    """Return the type and name of each resource whose settings the transaction announces."""
+    paths = (path.rpartition("/") for path in commit.announces)
+    return [(_TYPES[parent], name) for parent, _, name in paths if parent in _TYPES]
