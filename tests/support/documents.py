@@ -25,9 +25,9 @@ def words(text: str) -> str:
 
 
 def python_files(page: Path) -> list[str]:
-    """The fenced Python of a page that is a file by itself: what begins with its imports."""
+    """The fenced Python of a page that is a file by itself: what begins with its imports, or with a test."""
     blocks = re.findall(r"^```python\n(.*?)^```", page.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
-    return [block for block in blocks if block.startswith(("import ", "from "))]
+    return [block for block in blocks if block.startswith(("import ", "from ", "def test_"))]
 
 
 def assert_as_shown(steps: Iterable[Step], races: Mapping[str, Sequence[str]] | None = None) -> None:

@@ -67,4 +67,4 @@ def test_a_correct_cluster_passes_them(mode):
 def test_they_find_a_flaw_that_reading_has_found(bug_id):
     bug = all_bugs()[bug_id]
     results = map(run, role_specs("kraft", 40, bugs=(bug_id,), workload_kind=bug.workload))
-    assert any(violation.rule in bug.rules for result in results for violation in result.violations)
+    assert any(rule in bug.rules for result in results for checked in result.results for rule in checked.counts)
