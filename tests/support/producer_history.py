@@ -64,7 +64,7 @@ class ProducerHistory(PartitionHistory):
     def begin(self) -> None:
         self.add(INVOKE, "txn", process=0, key="app", value={"producer": "p"})
 
-    def fails(self, error: str, **fields: Any) -> None:
+    def fails(self, error: str, version: int = 1, **fields: Any) -> None:
         """End the transaction with a send to orders-0 that was not acknowledged."""
         value = {"producer": "p", "sends": [[KEY, "x", None]], **fields}
-        self.add(FAIL, "txn", process=0, key="app", value=value, error=error, transaction_version=1, **PRODUCER)
+        self.add(FAIL, "txn", process=0, key="app", value=value, error=error, transaction_version=version, **PRODUCER)

@@ -5,7 +5,8 @@ Such an error is a violation unless something explains it. There are two explana
 - The producer lost its transactional id: a rival initialised it, its transaction timed out, or the id expired. The
   coordinator's log shows that, as states whose `why` says what wrote them.
 - A partition's leader forgot the producer, or its verification of a batch, after producer.id.expiration.ms. Or it
-  never knew the producer, and got a later batch first. A repeated marker also makes it forget a verification.
+  never knew the producer, and got a later batch first, or had skipped its deleted batches as a follower.
+  A repeated marker also makes it forget a verification.
 
 `shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
 
@@ -116,8 +117,11 @@ def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: 
         found = (_forgotten_sequence(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
         expiry, what = next(filter(None, found), None), "sequence"
         if expiry is None:
-            overtaken = (overtaking(shared, transaction, key, expiration_us) for key in _unwritten(transaction))
-            return next(filter(None, overtaken), None)
+            unknown = (
+                overtaking(shared, transaction, key, expiration_us) or _skipped_batches(shared, transaction, key)
+                for key in _unwritten(transaction)
+            )
+            return next(filter(None, unknown), None)
     else:
         return None
     return None if expiry is None else _forgotten(expiry, what)
@@ -149,6 +153,19 @@ def overtaking(shared: SharedState, transaction: Transaction, key: str, expirati
             words = f"The first batch for {key} may have gone to a former leader, and the new one knew no sequence"
             return Cause(OVERTAKEN_BATCH, words, (batch.event.index,))
     return None
+
+
+def _skipped_batches(shared: SharedState, transaction: Transaction, key: str) -> Cause | None:
+    """Return why a new leader never saw the transaction's batches in this partition, or None.
+
+    In protocol version 2, a leader that does not know a producer accepts only sequence 0 (KAFKA-18202).
+    """
+    sends = transaction.completion.sends
+    offsets = [offset for partition, _, offset in sends if partition == key and offset is not None]
+    if transaction.version == 1 or not offsets:
+        return None
+    starts = shared.timeline.later(transaction.invocation.index, ev.LeaderStart, key=key)
+    return next(filter(None, (shared.started_over(start, max(offsets)) for start in starts)), None)
 
 
 def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch: Appended) -> bool:

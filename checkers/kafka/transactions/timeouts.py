@@ -14,8 +14,9 @@ Examples of violations:
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
 
 *NoSpuriousFatalError.* A transaction may fail if a partition has forgotten its verification, or its producer's
-sequence, after `producer.id.expiration.ms`. That is a loss by design. Once there was a fault, a transaction may
-also fail with an error that says nothing about its producer, such as a timeout; `TxnEventuallyEnds` limits that.
+sequence, after `producer.id.expiration.ms`, or if a new leader never got its batches because they were deleted. That is
+a loss by design. Once there was a fault, a transaction may also fail with an error that says nothing about its
+producer, such as a timeout; `TxnEventuallyEnds` limits that.
 """
 
 from itertools import pairwise

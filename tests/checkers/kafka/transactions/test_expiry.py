@@ -57,6 +57,20 @@ def test_a_sequence_may_be_refused_only_if_a_marker_has_followed_the_expiry_of_i
 
 
 @pytest.mark.parametrize(
+    ("start", "leader", "version", "rules"),
+    [(3, 2, 2, []), (2, 2, 2, SPURIOUS), (3, 3, 2, SPURIOUS), (3, 2, 1, SPURIOUS)],
+)
+def test_a_sequence_may_be_refused_by_a_leader_that_has_skipped_the_deleted_batch(start, leader, version, rules):
+    history = ProducerHistory()
+    history.begin()
+    history.idle()
+    history.starts_over(2, 1, start)
+    history.leads(leader, 1, (1, 2, 3))
+    history.fails("OUT_OF_ORDER_SEQUENCE_NUMBER", version, sends=[[KEY, "w", 2], [KEY, "x", None]])
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == rules
+
+
+@pytest.mark.parametrize(
     ("error", "has_committed", "rules"),
     [
         ("PRODUCER_FENCED", False, []),
