@@ -118,8 +118,8 @@ class LastingFailures:
     def _joining(self, group: str, client: int) -> list[Event]:
         """Return the event with which each classic member has begun to join.
 
-        Some members record no states. Such a one joins with its first operation, and when its heartbeats cease. They
-        also cease when it leaves, so only that of the waiting client counts.
+        Some members record no states. Such a one joins with its first operation, with a JoinGroup, and when its
+        heartbeats cease. They also cease when it leaves, so only that of the waiting client counts.
         """
         timeline, clients = self._state.timeline, self._header.clients
         states = {one.consumer: one for one in timeline.all(ev.ConsumerState, key=group)}.values()
@@ -127,7 +127,8 @@ class LastingFailures:
         if not clients or any(one.node == client for one in states):
             return joining
         if (last := timeline.last(NOW, ev.GroupHeartbeats, node=client, key=group)) is not None:
-            return joining if last.sending else [*joining, last]
+            began = timeline.open_join(group, last.member) if last.sending else last
+            return joining if began is None else [*joining, began]
         own = (one for one in timeline.all(ev.Subscribe, ev.Poll) if clients[one.process % len(clients)] == client)
         return [*joining, *islice((one for one in own if _key_of(one) == group), 1)]
 

@@ -81,8 +81,6 @@ class Disruptions(BaseChecker):
         self._members: dict[tuple[str, str], ev.GroupHeartbeats] = {}
         #: (group, member) -> its last heartbeat
         self._heard: dict[tuple[str, str], ev.GroupRequest] = {}
-        #: (group, member) -> its JoinGroup, until its next request shows that the response has arrived
-        self._joins: dict[tuple[str, str], ev.GroupRequest] = {}
 
     @property
     def is_applicable(self) -> bool:
@@ -240,13 +238,8 @@ class Disruptions(BaseChecker):
 
     @handles()
     def _on_group_request(self, event: ev.GroupRequest) -> None:
-        member = event.key, event.member
         if "heartbeat" in event.api:
-            self._heard[member] = event
-        if event.api == "join":
-            self._joins[member] = event
-        elif event.api in ("sync", "heartbeat"):
-            self._joins.pop(member, None)
+            self._heard[event.key, event.member] = event
 
     def _check_expulsion(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> None:
         """Check the session timeout of a member whose client was sending heartbeats.
@@ -274,7 +267,7 @@ class Disruptions(BaseChecker):
 
         A broker that loses power closes no connection, so the client notices only by its timeout.
         """
-        join = self._joins.get((event.key, event.member))
+        join = self.state.timeline.open_join(event.key, event.member)
         if join is None or self.state.faults.undisturbed_since((join.node,)) <= join.time_us:
             return False
         limits_us = self.header.recovery_us

@@ -16,10 +16,8 @@ POLLER, OTHER = 1001, 1002
 @pytest.mark.parametrize(
     ("silent", "polls", "rules"), [(POLLER, 3, []), (OTHER, 3, ["NoLastingFailure"]), (POLLER, 8, ["NoLastingFailure"])]
 )
-@pytest.mark.parametrize("is_first", [False, True])
-def test_polls_may_time_out_while_their_own_join_is_lost(
-    is_first: bool, silent: int, polls: int, rules: list[str]
-) -> None:
+@pytest.mark.parametrize("sign", ["first operation", "no heartbeats", "request"])
+def test_polls_may_time_out_while_their_own_join_is_lost(sign: str, silent: int, polls: int, rules: list[str]) -> None:
     history = WrittenHistory(
         clients=[POLLER, OTHER],
         observations=list(OBSERVATIONS),
@@ -31,7 +29,10 @@ def test_polls_may_time_out_while_their_own_join_is_lost(
     history.applied(1, 2, "image", (0, *topic("__consumer_offsets", "id")), (1, *partition("id")))
     history.observe("coordinator-loaded", 11, {}, "__consumer_offsets-0", coordinator_epoch=0)
     history.now_us += SECOND
-    if is_first:
+    if sign == "request":
+        history.observe("group-heartbeats", silent, {"member": "m", "sending": True}, "g")
+        history.observe("group-request", 12, {"request": 1, "api": "join", "member": "m", "instance": None}, "g")
+    elif sign == "first operation":
         history.client(INVOKE, "subscribe", "g", {"topics": []}, process=100 + silent - POLLER)
     else:
         history.observe("group-heartbeats", silent, {"member": "m", "sending": False}, "g")
