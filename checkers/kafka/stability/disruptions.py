@@ -12,8 +12,8 @@ gives up its leader five times a second. Every service still works at the end of
 *NoNeedlessDisruption.* A disruption is counted as not checked if a timeout that it depends on is too close to its
 heartbeat interval, or if the run simulates processing times: an overloaded cluster may miss its timeouts. So is the
 expulsion of a group's member that may still be asking an unsettled broker for its coordinator, or whom an ACL does not
-allow to ask. A classic member sends no heartbeats during its JoinGroup, so it is also excused until that request times
-out, if a fault has hit the broker that held it.
+allow to ask. A classic member sends no heartbeats during its JoinGroup, so its expulsion is not checked either if the
+broker that held this request has stopped, until the request times out.
 
 *NoNeedlessDisruption.* Of a partition, it checks only that no settled follower falls behind. MetadataChangeRequested,
 ElectionIsClean and OnlyLaggingReplicasLeave check the changes of its leader and ISR, during faults too.
@@ -267,8 +267,9 @@ class Disruptions(BaseChecker):
 
         A broker that loses power closes no connection, so the client notices only by its timeout.
         """
-        join = self.state.timeline.open_join(event.key, event.member)
-        if join is None or self.state.faults.undisturbed_since((join.node,)) <= join.time_us:
+        timeline = self.state.timeline
+        join = timeline.open_join(event.key, event.member)
+        if join is None or not any(timeline.later(join.index, ev.NodeStopped, node=join.node)):
             return False
         limits_us = self.header.recovery_us
         rejoined_us = join.time_us + (join.rebalance_timeout_us or 0) + limits_us["clients"] + limits_us["groups"]

@@ -173,10 +173,11 @@ def test_another_broker_explains_an_expulsion_only_until_the_member_has_found_it
 @pytest.mark.parametrize(
     ("steps", "late_us", "is_wrong"),
     [
-        ("join fault", 0, False),
-        ("join fault", 1, True),
-        ("fault join", 0, True),
-        ("join fault sync", 0, True),
+        ("join restart", 0, False),
+        ("join restart", 1, True),
+        ("restart join", 0, True),
+        ("join restart sync", 0, True),
+        ("join pause", 0, True),
         ("join", 0, True),
     ],
 )
@@ -186,7 +187,10 @@ def test_a_member_whose_join_was_lost_may_be_expelled_until_it_times_out(
     history = cluster("kraft")
     for step in steps.split():
         history.now_us += 100_000
-        if step == "fault":
+        if step == "restart":
+            history.observe("node-stopped", 2, {"how": "power-loss"})
+            history.observe("node-started", 2)
+        elif step == "pause":
             history.observe("node-paused", 2)
             history.observe("node-resumed", 2)
         else:
