@@ -39,7 +39,8 @@ _CONVERTED = OutputKind("a converted history", None)
 
 
 class ConvertOptions(Options):
-    history: Path
+    history: Path | None = None
+    store: Path
     to: str
     output: Path | None = None
     format: str | None = None
@@ -56,17 +57,18 @@ class ConvertOptions(Options):
     first=("to", "output", "from", "until", "node", "key"),
     short_help="Write a run as readable text, a regression test, EDN or a trace.",
 )
-@click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
+@click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @Option("--to", Choice((TEXT, PYTEST, *WRITTEN, *VIEWERS)), "The format to write.", required=True)
 @Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")
 @Option("--from from_us", TIME, "With --to text: leave out earlier events.")
 @Option("--until until_us", TIME, "With --to text: leave out later events.")
 @Option("--node", IntRange(0, 2, "id"), "With --to text: only the events of this node.")
 @Option("--key", Text("KEY"), "With --to text: only this partition, topic, group or key.")
+@shared.STORE_OF_RUN
 @declared(*shared.HISTORY_FORMAT)
 @reads(ConvertOptions)
 def convert(options: ConvertOptions) -> int:
-    """Write a run as readable text or as a regression test, or a history for other tools.
+    """Write a run (default: the latest) as readable text or as a regression test, or a history for other tools.
 
     \b
     fencepost convert store/kraft-7 --to text --from 3s --key orders-0 | less
@@ -92,23 +94,24 @@ def convert(options: ConvertOptions) -> int:
             raise InputError(
                 f"--to {options.to}: --field and --function are for --to edn and --to jsonl; leave them out"
             )
-        return _write_run(options)
+        return _write_run(shared.chosen_run(options.history, options.store), options)
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
     from fencepost.histories.pairing import has_only_session_order
 
+    history = shared.chosen_run(options.history, options.store)
     reading = ReadContext(NameMapping(mapping_of("--field", options.field), mapping_of("--function", options.function)))
     notes = reading.notes
     with (
         ProgressDisplay(hidden=options.output is None and sys.stdout.isatty()) as watch,
-        memory_error_as_input_error(options.history),
+        memory_error_as_input_error(history),
     ):
 
         def ordered() -> Iterator["HistoryOp"]:
             """Read the operations lazily, after the output is open."""
             watch.begin("reading", "lines")
-            operations = in_order(watch.each(read_operations(options.history, options.format, reading=reading)))
+            operations = in_order(watch.each(read_operations(history, options.format, reading=reading)))
             watch.begin("writing", "lines", len(operations))
             if has_only_session_order(operations):
                 notes.append(
@@ -128,7 +131,7 @@ def convert(options: ConvertOptions) -> int:
     return 0
 
 
-def _write_run(options: ConvertOptions) -> int:
+def _write_run(history: Path, options: ConvertOptions) -> int:
     from fencepost.harness.results.report.perfetto import write_perfetto
     from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
     from fencepost.harness.results.report.shiviz import write_shiviz
@@ -137,7 +140,7 @@ def _write_run(options: ConvertOptions) -> int:
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.histories.formats import RUN, format_of
 
-    history, to, output = options.history, options.to, options.output
+    to, output = options.to, options.output
     if str(history) == "-" or format_of(history) not in (RUN, None):
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
@@ -145,7 +148,7 @@ def _write_run(options: ConvertOptions) -> int:
         if to == PYTEST:
             _write(write_regression_test, spec_for_test(history), output)
         elif to == TEXT:
-            _write_text(read_with_report(history, RunReport("unknown")), options)
+            _write_text(history, read_with_report(history, RunReport("unknown")), options)
         else:
             _write(
                 {"perfetto": write_perfetto, "shiviz": write_shiviz}[to],
@@ -155,14 +158,14 @@ def _write_run(options: ConvertOptions) -> int:
     return 0
 
 
-def _write_text(run: "CheckedRun", options: ConvertOptions) -> None:
+def _write_text(history: Path, run: "CheckedRun", options: ConvertOptions) -> None:
     from fencepost.harness.results.terminal.event_lines import EventFilter, event_line
     from fencepost.harness.runtime.text.words import NodeNames
 
     selected = EventFilter(options.from_us, options.until_us, options.node, options.key)
     events, names = list(filter(selected.matches, run.events)), NodeNames(run.header)
     if not events:
-        raise InputError(f"{options.history}: no event matches; leave out --from, --until, --node or --key")
+        raise InputError(f"{history}: no event matches; leave out --from, --until, --node or --key")
     lines = (f"{event_line(event, names)}\n" for event in events)
     _write(lambda text, file: file.writelines(text), lines, options.output)
     for note in run.notes:

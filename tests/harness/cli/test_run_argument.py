@@ -180,3 +180,10 @@ def test_an_option_without_its_value_gets_an_example(fencepost: Command, argumen
     code, _, err = fencepost(*arguments)
     assert (code, err.count("\n")) == (254, 1)
     assert example in err
+
+
+def test_convert_takes_the_latest_run(fencepost: Command) -> None:
+    fencepost("run", "--duration", "1s", "--store", "runs")
+    code, out, err = fencepost("convert", "--to", "pytest", "--store", "runs")
+    assert (code, err) == (0, "fencepost: the latest run is runs/kraft-1\n")
+    assert out == fencepost("convert", "runs/kraft-1", "--to", "pytest")[1]
