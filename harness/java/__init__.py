@@ -1,1 +1,1 @@
-"""Finds Java and fetches the releases of Kafka and ZooKeeper."""
+"""Finds Java, runs its build tools, and caches what they fetch or compile, such as the releases of Kafka."""

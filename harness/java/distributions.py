@@ -1,27 +1,24 @@
-"""Finds Java, and the jars of Kafka, ZooKeeper and JaCoCo.
+"""Finds the jars of Kafka, ZooKeeper and JaCoCo.
 
-Published releases are fetched once, into a cache outside any checkout. Anything missing raises an InputError of one
-line that says what to do.
+Published releases are fetched once, into a cache outside any checkout. Anything missing raises an InputError that
+says what to do.
 """
 
 import os
 import re
 import shutil
-import subprocess
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from pathlib import Path
 
+from fencepost.harness.java.cache import cache, cached, has_readable_jars
 from fencepost.harness.java.class_paths import class_path_in, class_path_of_fetched, is_before, release_of
+from fencepost.harness.java.programs import JVM_OPTIONS, java_program, run_build_tool
 from fencepost.histories.errors import InputError
 
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.
 KAFKA_WITH_ZOOKEEPER, ZOOKEEPER = "3.9.1", "3.9.4"
 #: The comparison of two builds uses internal classes of this version.
 _JACOCO = "0.8.14"
-_FETCH_S = 1_800
-#: Options for a quick start and little memory, and no files left in the temporary folder.
-_JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
 #: The jars that ZooKeeper needs. Debian keeps the jars of all programs in one folder.
 _DEBIAN_JARS = (
     "zookeeper",
@@ -38,34 +35,12 @@ _DEBIAN_JARS = (
 )
 
 
-def cache() -> Path:
-    """Return the folder of fetched releases."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser() / "fencepost"
-
-
 def java_command(
     class_path: str, main: str, *arguments: str, heap_mb: int = 256, options: Sequence[str] = ()
 ) -> list[str]:
     """Return the command line that runs the class `main`. `options` are for the JVM."""
     heap = (f"-Xms{min(heap_mb, 64)}m", f"-Xmx{heap_mb}m")
-    return [_java(), *heap, *_JVM, *options, "-cp", class_path, main, *arguments]
-
-
-def javac_command(class_path: str, sources: Sequence[Path], folder: Path) -> list[str]:
-    """Return the command line that compiles the sources into a folder, for Java 17."""
-    javac = shutil.which("javac", path=Path(_java()).resolve().parent) or shutil.which("javac")
-    if javac is None:
-        raise InputError("javac was not found; install a JDK (17 or newer), or set JAVA_HOME")
-    options = ("--release", "17", "-proc:none", "-nowarn", *(f"-J{option}" for option in _JVM))
-    return [javac, *options, "-cp", class_path, "-d", str(folder), *map(str, sources)]
-
-
-def _java() -> str:
-    home = os.environ.get("JAVA_HOME")
-    found = (home and shutil.which("java", path=f"{home}/bin")) or shutil.which("java")
-    if not found:
-        raise InputError("java was not found; install a JDK (17 or newer for Kafka 4), or set JAVA_HOME")
-    return found
+    return [java_program(), *heap, *JVM_OPTIONS, *options, "-cp", class_path, main, *arguments]
 
 
 # --- Kafka ------------------------------------------------------------------------------------------------------------
@@ -140,42 +115,20 @@ def debian_class_path() -> str | None:
 def _artifacts(name: str, version: str, hint: str, *defines: str) -> Path:
     if not re.fullmatch(r"[\w.+-]+", version):  # it becomes part of a path
         raise InputError(f"--{name}-version: {version!r:.60} is not a version; give one such as 3.9.1")
-    folder = cache() / f"{name}-{version}"
-    if (folder / "complete").exists():
-        return folder
-    _java()
+    return cached(name, version, lambda folder: _fetch(name, version, hint, defines, folder))
+
+
+def _fetch(name: str, version: str, hint: str, defines: Sequence[str], folder: Path) -> None:
+    java_program()
     if shutil.which("mvn") is None:
         raise InputError(f"{name} {version} must be fetched, but Maven (mvn) was not found; install Maven, {hint}")
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-        with locked(folder / "lock"):
-            if not (folder / "complete").exists():
-                _fetch(name, version, folder, *defines)
-    except OSError as error:
-        raise InputError(f"{folder}: {name} cannot be cached there: {error.strerror}; set XDG_CACHE_HOME") from None
-    return folder
-
-
-@contextmanager
-def locked(file: Path) -> Iterator[None]:
-    """Hold an exclusive lock on the file, across processes."""
-    import fcntl
-
-    with file.open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
-
-
-def _fetch(name: str, version: str, folder: Path, *defines: str) -> None:
-    pom = Path(__file__).with_name(f"{name}-artifacts.xml")
-    # Without --strict-checksums, Maven 3 only warns of a wrong checksum.
+    # Without --strict-checksums, Maven 3 only warns of a wrong checksum. With -q, it omits why a mirror has failed.
     command = [
         "mvn",
-        "-q",
         "-B",
         "--strict-checksums",
         "-f",
-        str(pom),
+        str(Path(__file__).with_name(f"{name}-artifacts.xml")),
         f"-D{name}.version={version}",
         *defines,
         "-DincludeScope=runtime",
@@ -184,13 +137,6 @@ def _fetch(name: str, version: str, folder: Path, *defines: str) -> None:
     ]
     # Otherwise Java leaves a folder in the temporary directory.
     options = f"{os.environ.get('MAVEN_OPTS', '')} -XX:-UsePerfData".strip()
-    try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, env={**os.environ, "MAVEN_OPTS": options}, timeout=_FETCH_S
-        )
-    except subprocess.TimeoutExpired:
-        raise InputError(f"{name} {version} was not fetched within {_FETCH_S // 60} minutes; try again") from None
-    if done.returncode:
-        why = next((line for line in done.stdout.splitlines() if "ERROR" in line), "no reason given")
-        raise InputError(f"{name} {version} cannot be fetched from Maven Central: {why}")
-    (folder / "complete").touch()
+    run_build_tool(command, f"{name} {version} cannot be fetched from Maven Central", {"MAVEN_OPTS": options})
+    if not has_readable_jars(folder):
+        raise InputError(f"{name} {version}: jars from Maven are missing or damaged; check the disk, and ~/.m2")

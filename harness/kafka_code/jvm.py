@@ -13,13 +13,15 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.java.cache import cached
 from fencepost.harness.java.class_paths import jar_of, release_of
 from fencepost.harness.java.distributions import java_command
+from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code.choice import Part
-from fencepost.harness.kafka_code.compilation import cached, first_error, source_of
+from fencepost.harness.kafka_code.compilation import java_files, source_of
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
 from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
-from fencepost.histories.errors import InputError, PluginError
+from fencepost.histories.errors import PluginError
 
 ANSWER_TIMEOUT_S = 60
 #: Python collects the objects of past runs late. Beyond this number, a JVM drops those that were used least recently.
@@ -49,15 +51,15 @@ def compiled_bridge(class_path: str, edition: str, part: Part) -> Path:
     packages = Path(__file__).parent, Path(__file__).parent / part
 
     def fill(folder: Path) -> None:
-        if why := first_error(packages, class_path, folder):
-            raise InputError(
-                f"the bridge does not compile with Kafka {release_of(class_path)} ({why}); it needs Kafka 4 and "
-                "JDK 17, so keep the signatures that it calls, or set JAVA_HOME"
-            )
+        failure = (
+            f"the bridge does not compile with Kafka {release_of(class_path)}; it needs Kafka 4 and JDK 17, so keep "
+            "the signatures that it calls, or set JAVA_HOME"
+        )
+        compile_java(java_files(*packages), class_path, folder, failure)
         (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
 
     release = jar_of(class_path, "kafka-metadata").read_bytes()
-    return cached("bridge", b"".join(map(source_of, packages)) + release + edition.encode(), fill)
+    return cached("bridge", source_of(*packages) + release + edition.encode(), fill)
 
 
 def _temporary_folder() -> str:

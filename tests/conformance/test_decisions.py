@@ -196,7 +196,7 @@ def test_a_jvm_that_dies_or_hangs_is_an_error(monkeypatch: pytest.MonkeyPatch, s
 @pytest.mark.conformance
 @needs_java
 def test_a_release_that_the_bridge_does_not_fit_gets_one_line() -> None:
-    with pytest.raises(InputError, match=r"\Athe bridge does not compile with Kafka 3\.9\.1 .* needs Kafka 4.*\Z"):
+    with pytest.raises(InputError, match=r"(?s)\Athe bridge does not compile with Kafka 3\.9\.1; .*\n.*: error: "):
         new_comparison("3.9.1")
 
 

@@ -61,7 +61,7 @@ def test_nothing_is_left_behind(tmp_path: Path, when: str, how: signal.Signals) 
     programs, cache, temporary = (tmp_path / name for name in ("bin", "cache", "temporary"))
     for folder in (programs, cache / "fencepost" / "kafka-0", temporary):
         folder.mkdir(parents=True)
-    (cache / "fencepost" / "kafka-0" / "complete").touch()
+    (cache / "fencepost" / "kafka-0" / "complete").write_text("{}")
     for name in ("java", "mvn"):
         (programs / name).write_text(_JAVA)
         (programs / name).chmod(0o755)

@@ -1,13 +1,13 @@
 """Builds patches of Kafka 4.3.0 from edits of its source, which is fetched."""
 
 import re
-import subprocess
 import zipfile
 from pathlib import Path
 
 from prerequisites import providing
 
-from fencepost.harness.java.distributions import javac_command, kafka_artifacts, kafka_sources
+from fencepost.harness.java.distributions import kafka_artifacts, kafka_sources
+from fencepost.harness.java.programs import compile_java
 
 
 def build(*edits, package="controller", module="metadata"):
@@ -21,4 +21,4 @@ def build(*edits, package="controller", module="metadata"):
         assert found
     for name, lines in files.items():
         Path(f"{name}.java").write_text("\n".join(lines), "utf-8")
-    subprocess.run(javac_command(f"{jars}/*", [Path(f"{name}.java") for name in files], Path("classes")), check=True)
+    compile_java([Path(f"{name}.java") for name in files], f"{jars}/*", Path("classes"))

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.checkers.core.plugin_claims import PART
+from fencepost.harness.java.cache import cached
 from fencepost.harness.kafka_code.choice import Build
 from fencepost.harness.kafka_code.class_files import classes_of, different_files, jars_of
-from fencepost.harness.kafka_code.compilation import cached
 from fencepost.harness.kafka_code.coverage.hits import Hits, Place
 from fencepost.harness.kafka_code.coverage.tools import run_tool, tools_class_path
 from fencepost.histories.errors import InputError

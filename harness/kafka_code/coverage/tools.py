@@ -5,8 +5,10 @@ import zipfile
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from fencepost.harness.java.cache import cached
 from fencepost.harness.java.distributions import jacoco_class_path, java_command
-from fencepost.harness.kafka_code.compilation import cached, first_error, source_of
+from fencepost.harness.java.programs import compile_java
+from fencepost.harness.kafka_code.compilation import java_files, source_of
 from fencepost.histories.errors import InputError
 
 _PACKAGE = Path(__file__).parent
@@ -18,8 +20,8 @@ def tools_class_path() -> str:
     jacoco = jacoco_class_path()
 
     def fill(folder: Path) -> None:
-        if why := first_error([_PACKAGE], jacoco, folder):
-            raise InputError(f"the coverage tools do not compile ({why}); they need JDK 17, so set JAVA_HOME")
+        failure = "the coverage tools do not compile; they need JDK 17, so set JAVA_HOME"
+        compile_java(java_files(_PACKAGE), jacoco, folder, failure)
 
     return f"{cached('coverage', source_of(_PACKAGE) + jacoco.encode(), fill)}:{jacoco}"
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from fencepost.harness.java.distributions import java_command, kafka_artifacts, locked
+from fencepost.harness.java.cache import locked
+from fencepost.harness.java.distributions import java_command, kafka_artifacts
 from real_side.processes import Processes
 
 #: The releases that are compared: the one that the model follows, and the newest.

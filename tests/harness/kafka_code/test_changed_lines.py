@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 from prerequisites import providing
 
-from fencepost.harness.java.distributions import java_command, javac_command
+from fencepost.harness.java.distributions import java_command
+from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code.class_files import build_of
 from fencepost.harness.kafka_code.coverage.changes import Change, changes_of, check_exclusions
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits, Place
@@ -156,7 +157,7 @@ def compiled(folder, sign):
     folder.mkdir()
     for name, source in {"Sample": "\n".join([*lines, "}"]), **OTHERS}.items():
         (folder / f"{name}.java").write_text(source)
-    subprocess.run(javac_command(".", sorted(folder.glob("*.java")), folder), check=True)
+    compile_java(sorted(folder.glob("*.java")), ".", folder)
     return build_of(folder.name, [folder], None), marked
 
 

@@ -21,7 +21,8 @@ from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.checked_run.trials import Trials
-from fencepost.harness.java.distributions import javac_command, kafka_artifacts
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.measurement import Measurement
@@ -73,7 +74,7 @@ def classes_of(version, *names, folder="patch"):
 
 def compiled(source):
     (file := Path("BrokersToElrs.java")).write_text(source)
-    subprocess.run(javac_command(f"{jars('4.3.0')}/*", [file], Path("patch")), check=True)
+    compile_java([file], f"{jars('4.3.0')}/*", Path("patch"))
     return "patch"
 
 

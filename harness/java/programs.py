@@ -1,0 +1,78 @@
+"""Finds java and javac, and runs the build tools: javac and Maven."""
+
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from fencepost.histories.errors import InputError
+
+#: Options for a quick start and little memory, and no files left in the temporary folder.
+JVM_OPTIONS = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
+_LIMIT_S = 1_800
+_LAST_LINES, _LONGEST_LINE = 12, 600
+#: Maven's progress, and the advice with which it ends every failure.
+_WITHOUT_CAUSE = re.compile(r"\[INFO]|(\[ERROR])?\s*($|To see the full|Re-run Maven|For more information|\[Help \d])")
+
+
+class BuildToolError(InputError):
+    """Maven or javac has failed. The first line says at what, and the others are the tool's own last lines."""
+
+    def lines(self) -> list[str]:
+        return str(self).splitlines()
+
+
+def java_program() -> str:
+    """Return the path of java: in JAVA_HOME, or else on the PATH. Raises InputError."""
+    home = os.environ.get("JAVA_HOME")
+    found = (home and shutil.which("java", path=f"{home}/bin")) or shutil.which("java")
+    if not found:
+        raise InputError("java was not found; install a JDK (17 or newer for Kafka 4), or set JAVA_HOME")
+    return found
+
+
+def compile_java(
+    sources: Sequence[Path],
+    class_path: str,
+    folder: Path,
+    failure: str = "the Java sources do not compile",
+    *,
+    javac: Path | str | None = None,
+    options: Sequence[str] = ("--release", "17"),
+) -> None:
+    """Compile the sources into a folder. Raises InputError, with `failure` as its first line if javac fails.
+
+    javac: that of a certain JDK. The default is the one beside `java_program`.
+    """
+    javac = javac or shutil.which("javac", path=Path(java_program()).resolve().parent) or shutil.which("javac")
+    if javac is None:
+        raise InputError("javac was not found; install a JDK (17 or newer), or set JAVA_HOME")
+    # Later errors often follow from the first ones, and would push those out of the last lines.
+    fixed = ("-proc:none", "-nowarn", "-Xmaxerrs", "2", *(f"-J{option}" for option in JVM_OPTIONS))
+    run_build_tool([str(javac), *options, *fixed, "-cp", class_path, "-d", str(folder), *map(str, sources)], failure)
+
+
+def run_build_tool(command: Sequence[str], failure: str, variables: Mapping[str, str] | None = None) -> None:
+    """Run Maven or javac, with these further variables. Raises BuildToolError, with `failure` as its first line."""
+    tool = Path(command[0]).name
+    try:
+        done = subprocess.run(
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+            env={**os.environ, **(variables or {})},
+            timeout=_LIMIT_S,
+        )
+    except subprocess.TimeoutExpired:
+        raise BuildToolError(f"{failure}\n  {tool} did not end within {_LIMIT_S // 60} minutes") from None
+    except OSError as error:
+        raise BuildToolError(f"{failure}\n  {command[0]} cannot be started: {error.strerror}") from None
+    if done.returncode:
+        said = [line for line in done.stdout.splitlines() if not _WITHOUT_CAUSE.match(line)]
+        last = [line[:_LONGEST_LINE] for line in said[-_LAST_LINES:]] or [f"{tool} exited with {done.returncode}"]
+        raise BuildToolError("\n  ".join([failure, *last]))
