@@ -8,6 +8,8 @@ SOAK_SEEDS ?= 12
 SOAK_SEED ?=
 SOAK_EXAMPLES ?= 300
 PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rfEs
+# The tests that `make test` has skipped, perhaps for want of a program. `make test-slow` tries them again.
+SKIPPED := $(VENV)/skipped-tests.txt
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
@@ -43,10 +45,10 @@ quick: lint
 	grep -v '^#' tests/quick.txt | xargs $(PARALLEL_PYTEST)
 
 test: $(VENV)/.installed-dev
-	$(PARALLEL_PYTEST) -m "not slow" --durations 10
+	$(PARALLEL_PYTEST) -m "not slow" --write-skipped=$(SKIPPED) --durations 10
 
 test-slow: lint site
-	$(PARALLEL_PYTEST) -m slow --folder-times --durations 10
+	$(PARALLEL_PYTEST) -m slow --with-skipped=$(SKIPPED) --folder-times --durations 10
 
 slow-list: $(VENV)/.installed-dev
 	$(PARALLEL_PYTEST) -m "not slow" --extend-slow-list

@@ -13,6 +13,7 @@ import gc
 import multiprocessing
 import os
 import signal
+from pathlib import Path
 from typing import Any
 
 import no_local_constants  # noqa: F401
@@ -22,7 +23,7 @@ from hypothesis import HealthCheck, settings
 from measured_costs import MeasuredCosts
 from prerequisites import MissingPrerequisites
 from sampled_seeds import surplus_seeds
-from slow_tests import slow_among
+from slow_tests import SkippedTests, skipped_among, slow_among
 
 from fencepost.harness.runtime.pool import Pool
 
@@ -84,10 +85,14 @@ def small_heap() -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--folder-times", action="store_true", help="print what the tests of each folder have cost")
     parser.addoption("--extend-slow-list", action="store_true", help="add the slow tests of this run to tests/slow.txt")
+    parser.addoption("--write-skipped", type=Path, metavar="FILE", help="list the skipped tests in this file")
+    parser.addoption("--with-skipped", type=Path, metavar="FILE", help="count the tests of that list as slow")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(MissingPrerequisites())
+    if config.option.write_skipped and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(SkippedTests(config.option.write_skipped))
     if config.option.folder_times or config.option.extend_slow_list:
         config.pluginmanager.register(MeasuredCosts())
     for marker, meaning in _LEFT_OUT.items():
@@ -108,7 +113,7 @@ def pytest_runtest_teardown() -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by the markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    for item in slow_among(items, config.rootpath):
+    for item in slow_among(items, config.rootpath) + skipped_among(items, config.option.with_skipped):
         item.add_marker("slow")
     if not IS_SOAK:
         for item in surplus_seeds([item for item in items if not any(map(item.get_closest_marker, _LEFT_OUT))]):

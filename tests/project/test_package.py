@@ -61,9 +61,10 @@ def test_the_version_says_whether_the_engine_in_c_is_installed(monkeypatch, exte
     assert CliRunner().invoke(cli, ["--version"]).output.splitlines()[1] == f"linearizability engine in C: {state}"
 
 
-def test_the_changelog_begins_with_this_version():
+def test_the_changelog_begins_with_this_version_or_the_next():
     sections = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)
-    assert next(name for name in sections if name != "Unreleased") == fencepost.__version__
+    assert fencepost.__version__ in sections[:2]
+    assert sections == sorted(sections, key=lambda name: [*map(int, name.split("."))], reverse=True)
 
 
 def test_what_tries_a_running_cluster_can_be_imported_without_linux():

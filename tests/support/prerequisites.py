@@ -4,7 +4,6 @@ A test has the marker `needs("redis")`, or calls `require("redis")`. If that is 
 ends with a list of what was missing. If FENCEPOST_REQUIRE names it, as in the workflows, the test fails instead.
 """
 
-import glob
 import os
 import shutil
 import subprocess
@@ -17,6 +16,7 @@ from typing import NoReturn
 import pytest
 import real_sandbox
 
+from fencepost.harness.runtime.installed import installed_program
 from fencepost.histories.errors import InputError
 
 VARIABLE = "FENCEPOST_REQUIRE"
@@ -24,8 +24,8 @@ BROWSERS = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stab
 
 
 def _any_of(*programs: str) -> str | None:
-    path = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin", *glob.glob("/usr/lib/postgresql/*/bin")])
-    return None if any(shutil.which(name, path=path) for name in programs) else f"{programs[0]} was not found"
+    is_found = any(installed_program(name, "/usr/sbin", "/usr/lib/postgresql/*/bin") for name in programs)
+    return None if is_found else f"{programs[0]} was not found"
 
 
 def compose_command() -> list[str] | None:

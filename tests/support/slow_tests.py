@@ -1,7 +1,7 @@
 """Decides which tests `make test` leaves to `make test-slow`.
 
 A test is slow if it has the marker `slow` or `needs`, or if `tests/slow.txt` lists it. The tests of `tests/quick.txt`
-are never listed, so `make test` has each main path.
+are never listed, so `make test` has each main path. What `make test` has skipped, `make test-slow` tries again.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -50,6 +50,28 @@ def slow_among(items: Iterable[pytest.Item], root: Path) -> list[pytest.Item]:
         if item.get_closest_marker("needs")
         or (function_of(item.nodeid) in listed and not item.nodeid.startswith(quick))
     ]
+
+
+class SkippedTests:
+    """A pytest plugin that lists the skipped tests and modules in a file."""
+
+    def __init__(self, file: Path) -> None:
+        self._file, self._ids = file, set[str]()
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport | pytest.CollectReport) -> None:
+        if report.skipped and not hasattr(report, "wasxfail"):
+            self._ids.add(report.nodeid)
+
+    pytest_collectreport = pytest_runtest_logreport
+
+    def pytest_sessionfinish(self) -> None:
+        self._file.write_text("".join(f"{one}\n" for one in sorted(self._ids)), encoding="utf-8")
+
+
+def skipped_among(items: Iterable[pytest.Item], file: Path | None) -> list[pytest.Item]:
+    """Return the tests that `SkippedTests` has listed in this file, if there is one."""
+    ids = set(_lines(file)) if file and file.exists() else set()
+    return [item for item in items if item.nodeid in ids or item.nodeid.partition("::")[0] in ids]
 
 
 def extend_slow_list(root: Path, costs_s: Mapping[str, float]) -> None:

@@ -4,10 +4,8 @@ In them, `{port}` is the server's port, and `{server_dir}` a folder that only th
 for each row: the name of its table, a tab, and JSON. Further lines name each database and table, even an empty one.
 """
 
-import glob
 import re
 import shlex
-import shutil
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -23,6 +21,7 @@ from fencepost.harness.application.effects.reading import (
     TABLE,
     WRITTEN_TABLE,
 )
+from fencepost.harness.runtime.installed import installed_program
 from fencepost.harness.wire.server import LOOPBACK
 from fencepost.histories.errors import InputError
 
@@ -128,8 +127,7 @@ class KnownServer(NamedTuple):
 
 def postgresql_program(name: str) -> Path:
     """Return the path of a PostgreSQL program: from the PATH, or else from the newest installed release."""
-    paths = sorted(path for folder in _POSTGRESQL_FOLDERS for path in glob.glob(f"{folder}/{name}"))
-    if (path := shutil.which(name) or max(reversed(paths), key=len, default=None)) is None:
+    if (path := installed_program(name, *_POSTGRESQL_FOLDERS)) is None:
         raise InputError(f"{name} was not found; install PostgreSQL, for example with `apt-get install postgresql`")
     return Path(path)
 
@@ -141,10 +139,9 @@ def psql(program: Path) -> str:
 
 def _program(package: str, *names: str) -> str:
     """Return the first of these programs that is installed, quoted for the shell."""
-    for folders in (None, "/usr/sbin"):
-        for name in names:
-            if path := shutil.which(name, path=folders):
-                return shlex.quote(path)
+    for name in names:
+        if path := installed_program(name):
+            return shlex.quote(path)
     raise InputError(f"{names[0]} was not found; install {package}")
 
 

@@ -5,7 +5,6 @@ gets a wrong hardware address. Packets then vanish silently and at once, in that
 """
 
 import os
-import shutil
 import socket
 import struct
 import subprocess
@@ -15,6 +14,7 @@ from contextlib import AbstractContextManager, contextmanager
 from ipaddress import IPv4Address
 
 from fencepost.harness.real.system import linux
+from fencepost.harness.runtime.installed import installed_program
 
 _NETWORK = int(IPv4Address("10.0.0.0"))
 #: The host from which Fencepost observes the others. Its links are never cut.
@@ -35,7 +35,7 @@ def why_not() -> str | None:
 
 def _program() -> str | None:
     """Return the path of iproute2's `ip`. Some systems have it only on root's path."""
-    return shutil.which("ip", path=os.pathsep.join((os.environ.get("PATH", ""), "/usr/sbin", "/sbin")))
+    return installed_program("ip")
 
 
 def address_of(node_id: int) -> str:

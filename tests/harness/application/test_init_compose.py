@@ -21,6 +21,16 @@ SERVERS = """services:
 FILE = Path("fencepost.toml")
 
 
+@pytest.fixture(autouse=True)
+def _installed_servers(monkeypatch, tmp_path_factory):
+    """These tests start no server, so a program that fails stands in for each."""
+    folder = tmp_path_factory.mktemp("servers")
+    for name in ("initdb", "psql", "redis-server", "redis-cli"):
+        (folder / name).write_text("#!/bin/sh\nexit 1\n")
+        (folder / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(folder), prepend=":")
+
+
 @pytest.fixture
 def fencepost(monkeypatch, capfd, tmp_path):
     monkeypatch.chdir(tmp_path)
