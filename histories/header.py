@@ -31,6 +31,7 @@ TimingName = Literal[
     "leader_imbalance_check_interval_us",
     "log_flush_interval_us",
     "log_flush_scheduler_interval_us",
+    "log_flush_start_offset_checkpoint_interval_us",
     "log_retention_by_hours_us",
     "log_retention_by_minutes_us",
     "log_initial_task_delay_us",

@@ -28,6 +28,7 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.policy.damage import Basis
+from fencepost.checkers.policy.excuses import Excuse, Scene, Subject
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
@@ -270,11 +271,24 @@ class BaseChecker(EventRouter):
         self._seen.add(finding)
         return is_new
 
-    def skip(self, rule: Rule, reason: Reason) -> None:
-        """Count a check that cannot be made because of a loss or a missing node. Never leave one out without this.
+    def is_excused(
+        self, rule: Rule, excuses: Iterable[Excuse], event: Event, *subjects: Subject, began: Event | None = None
+    ) -> bool:
+        """Whether an exception covers the breach that `event` shows. If so, that comparison counts as not checked.
 
-        If the check can be made, report the finding with its cause instead. If the policy does not tolerate the reason,
-        the verdict cannot be VALID.
+        subjects: what it is about; by default the event's key and node.
+        began: the event with which it began, such as the invocation of `event`.
+        """
+        first = began or event
+        scene = Scene(subjects or (event.key, event.node), first.index, first.time_us, event.index)
+        if (excuse := self.state.policy.excuse(excuses, scene)) is not None:
+            self.withdraw(rule, excuse.reason)
+        return excuse is not None
+
+    def skip(self, rule: Rule, reason: Reason) -> None:
+        """Count a check that cannot be made, because the history lacks its evidence. Never leave one out without this.
+
+        If the policy does not tolerate the reason, the verdict cannot be VALID.
         """
         skipped = self.checks_of(rule).skipped
         if reason.name not in skipped and not self.state.policy.tolerates(Cause(reason)):

@@ -3,7 +3,7 @@
 A finding is a violation unless a step says otherwise. Each step may overrule the steps before it.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from fencepost.checkers.core.rule import Assumption
@@ -16,6 +16,7 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.policy.damage import Basis, Catastrophes, ForcedLosses
+from fencepost.checkers.policy.excuses import Excuse, Scene
 from fencepost.checkers.policy.operator_steps import LOSS_RULES, OperatorSteps
 from fencepost.checkers.policy.suspensions import Suspensions
 from fencepost.histories.event import Event
@@ -80,6 +81,10 @@ class Policy:
         for step in STEPS:
             decision = step(self, finding, decision) or decision
         return decision
+
+    def excuse(self, excuses: Iterable[Excuse], scene: Scene) -> Excuse | None:
+        """Return the first of these exceptions that covers a finding. No other code applies one."""
+        return next((excuse for excuse in excuses if excuse.covers(scene)), None)
 
     def tolerates(self, cause: Cause) -> bool:
         """Whether the cause alone makes a loss expected, whichever fault led to it."""

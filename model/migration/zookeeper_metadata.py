@@ -111,8 +111,11 @@ class ZooKeeperMetadata:
     def _leave_out(
         self, paths: list[str], deleted: dict[str, None], brokers: list[str], then: Callable[..., None]
     ) -> None:
+        # Kafka reads a topic's settings with the topic. An unfinished creation leaves settings without one.
+        names = (path.rpartition("/")[2] for path in paths if path.startswith(f"{znodes.TOPIC_CONFIGS}/"))
+        missing = [*deleted, *(topic for topic in names if znodes.topic_path(topic) not in paths)]
         gone = {
-            path: None for topic in deleted for path in (znodes.topic_path(topic), znodes.config_path("topic", topic))
+            path: None for topic in missing for path in (znodes.topic_path(topic), znodes.config_path("topic", topic))
         }
         self.read([*brokers, *(path for path in paths if path not in gone)], self._as_records, then)
 

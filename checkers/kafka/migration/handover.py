@@ -12,7 +12,7 @@ the quorum takes over.
 
 *MetadataArrivesWhole.* The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas),
 settings, ACLs, quotas, SCRAM credentials and the next producer id. A topic is exempt if a request to delete it
-did not fail, and may have named it while it had this id.
+did not fail, and may have named it while it had this id. Settings without a topic need not arrive.
 """
 
 from types import MappingProxyType
@@ -127,6 +127,8 @@ class Handover(MigrationChecker):
     def _compare(self, taken: dict[Entry, Any], event: Event) -> None:
         claim = () if self._claim is None else (self._claim.index,)
         for entry, value in self._claimed.items():
+            if entry[:2] == ("config", "topic") and ("topic", entry[2]) not in self._claimed and entry not in taken:
+                continue  # An unfinished creation has left these settings without a topic.
             if taken.get(entry) != value and self._may_be_deleted(entry):
                 self.skip(WHOLE, DELETED_TOPIC)
                 continue

@@ -328,8 +328,11 @@ class RequestedRecords(BaseChecker):
         view, key = self.state.metadata, f"{request.key}-{request.partition}"
         is_any = request.election_type.lower() != "preferred"
         for topic_id in view.ids_of(str(request.key)):
-            for index, state in reversed(view.states.get(identity(key, topic_id), ())):
-                is_chosen = has_chosen(self.state.timeline, key, state.leader, request.index, index)
+            states = view.states.get(identity(key, topic_id), ())
+            for place, (index, state) in reversed(list(enumerate(states))):
+                # Without a leader to keep, a preferred election takes any candidate (PartitionChangeBuilder).
+                is_first = index > request.index and place > 0 and states[place - 1][1].leader == NO_LEADER
+                is_chosen = is_first or has_chosen(self.state.timeline, key, state.leader, request.index, index)
                 if state.leader != NO_LEADER and (is_any or is_chosen or state.leader == state.replicas[0]):
                     return True
                 if index < request.index:

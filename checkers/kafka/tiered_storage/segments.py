@@ -11,6 +11,9 @@ yet. If `__remote_log_metadata` has a loss by design, so do the segments whose r
 *CopiedBeforeLocalDeletion.* Example: after an unclean election, the remote store has other records at the offsets 4 to
 7. The new leader takes its own for copied (KAFKA-15241).
 
+*LogStartSurvivesRestart.* Records that it deleted before the topic was tiered may come back, unless the replica has
+closed its log in a clean shutdown, or has had the time for a checkpoint.
+
 *RebuiltFollowerMatchesLeader.* LogStateMatchesLog then compares the follower's epochs and producers with that log.
 """
 
@@ -22,6 +25,7 @@ from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHA
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.replica_logs import ReplicaLog
@@ -190,10 +194,18 @@ class RemoteSegments(BaseChecker):
         partition, log = self._replica(event)
         if partition.copies:
             self.compared(START_SURVIVES)
-            if event.log_start_offset < log.former_start:
+            if event.log_start_offset < log.former_start and not self._may_lack_checkpoint(event):
                 what = f"opened a log that starts at {event.log_start_offset}, but it had started at {log.former_start}"
                 deletion = self.state.timeline.last(event.index, ev.LogStart, node=event.node, key=event.key)
                 self._report(START_SURVIVES, event, what, deletion)
+
+    def _may_lack_checkpoint(self, event: ev.LogOpened) -> bool:
+        timeline = self.state.timeline
+        last = timeline.last(event.index, ev.LogOpened, ev.ReplicaStopped, node=event.node, key=event.key)
+        closed = timeline.following(last, ev.NodeStopped) if isinstance(last, ev.LogOpened) else last
+        return closed is not None and self.is_excused(
+            START_SURVIVES, excuses.unwritten_log_start(self.state, event, closed), event, began=closed
+        )
 
     @handles()
     def _on_reset(self, event: ev.LogReset) -> None:

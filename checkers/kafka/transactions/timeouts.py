@@ -33,6 +33,7 @@ from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, I
 from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED, POSTPONED, Reason
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
@@ -198,7 +199,10 @@ class TransactionTimeouts(AfterFaults):
         expiry_us = self._expiry_us(first, event)
         since_us = max(expiry_us, _pending_until_us(state, event), *self._changes_us(state.partition.key))
         due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
-        if event.time_us > due_us and event.time_us > self._had_id_since_us(event) + interval_us + _MARGIN_US:
+        if event.time_us > due_us:
+            waits = excuses.missing_producer_id(self.state, state.event, event.node, interval_us + _MARGIN_US)
+            if self.is_excused(HANGING, waits, event):
+                return
             message = (
                 f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
                 f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
@@ -208,19 +212,6 @@ class TransactionTimeouts(AfterFaults):
             self.report(HANGING, message, event, (first.event.index,), cause=cause)
         elif event.time_us > first.event.time_us + timeout_us + interval_us + _MARGIN_US:
             self.withdraw(HANGING, POSTPONED)
-
-    def _had_id_since_us(self, event: ev.TxnStateWritten) -> int:
-        """If this write used a new producer id, return when the broker got that id's block; otherwise return 0.
-
-        An abort needs a new producer id when the producer's epochs are exhausted (KIP-890). The broker gets blocks of
-        ids from the controller, so such an abort may be late while the controller cannot be reached.
-        """
-        promises = self.state.timeline.earlier(event.index, ev.Promise, node=event.node)
-        of_ids = (promise for promise in promises if promise.what in ("producer id", "producer id block"))
-        taken = next(of_ids, None)
-        if taken is None or (taken.what, taken.time_us) != ("producer id", event.time_us):
-            return 0
-        return next((promise.time_us for promise in of_ids if promise.what == "producer id block"), 0)
 
     def _is_in_memory(self, state: State) -> bool:
         return is_in_memory(self.header, self.state, state)

@@ -1,8 +1,11 @@
 """For each tolerance of an invariant: a history that it covers, and the same with a mistake just outside its limit."""
 
-from tolerance_pairs import metadata, offsets, records, tiers
+from tolerance_pairs import metadata, offsets, records, recovery, tiers
 from tolerance_pairs.pair import Pair
 
 PAIRS = [
-    each for module in (metadata, offsets, records, tiers) for each in vars(module).values() if isinstance(each, Pair)
+    each
+    for module in (metadata, offsets, records, recovery, tiers)
+    for each in vars(module).values()
+    if isinstance(each, Pair)
 ]

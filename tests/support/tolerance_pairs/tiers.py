@@ -14,6 +14,7 @@ from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.kafka.transactions.progress import TransactionProgress
 from fencepost.checkers.policy import causes
 from fencepost.histories.tiered_storage import SegmentState
+from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.tiered.copier import SegmentCopier
 from fencepost.model.broker.tiered.expiry import RemoteExpiry
@@ -169,3 +170,22 @@ def follower_that_waits_for_the_store(is_outside):
 def follower_that_waits_for_the_metadata_topic(is_outside):
     """Outside: it is not rebuilt when that topic is back."""
     return _with_wiped_follower(fault("kill", 2500, 12_000, 4), is_outside)
+
+
+@pair(causes.NOT_YET_DUE, "LogStartSurvivesRestart")
+def deletion_before_a_checkpoint(is_outside):
+    """A follower dies, and the topic is then tiered. Outside: much later, and it writes no checkpoints."""
+    deletion = {"at": "2s", "client": 0, "f": "delete-records", "topic": "orders", "partition": 0, "offset": 1}
+    crash_ms = 12_000 if is_outside else 2100
+    tiering = {
+        "at": f"{crash_ms}ms",
+        "client": 0,
+        "f": "alter-config",
+        "key": "orders",
+        "name": "remote.storage.enable",
+    }
+    operations = [*writes(1000, 1100, 1200), deletion, {**tiering, "value": "true"}]
+    configs = {"remote.storage.enable": "false", "local.retention.ms": "600000"}
+    crash = fault("kill", crash_ms, 500, 2)
+    with _mistake(True, LogManager, "_checkpoint_log_starts"):
+        return checked(tiered_run(operations, [crash], configs, duration="14s"), RemoteSegments)

@@ -5,6 +5,7 @@ from contextlib import nullcontext
 import pytest
 from checked_history import broken_rules
 from copy_mistakes.scenarios import fault
+from partition_history import TOPIC, PartitionHistory
 from source_edits import Edit
 
 from fencepost.checkers.kafka.registers.records import RequestedRecords
@@ -48,3 +49,15 @@ def test_a_cancellation_leaves_the_first_original_replica_in_an_emptied_isr(allo
     assert [list(fields["isr"]) for fields in changes if fields["adding_replicas"] in ((), [])] == [isr]
     expected = {"MetadataChangeRequested"} if mistake else set()
     assert set(broken_rules(execution.header, events, RequestedRecords)) == expected
+
+
+@pytest.mark.parametrize(("leader_before", "rules"), [(-1, []), (3, ["AcknowledgedMetadataWrite"])])
+def test_a_preferred_election_takes_any_candidate_only_if_nobody_leads(leader_before, rules):
+    history = PartitionHistory(observations=list(ev.OBSERVATIONS))
+    history.commit(history.change((2, 3), leader_before))
+    request = {"request": 1, "api": "elect-leader", "from": 1, "partition": 0, "election_type": "preferred"}
+    history.observe("controller-request", 101, TOPIC, request)
+    history.commit(history.change(None, 2))
+    history.observe("controller-response", 101, TOPIC, {"request": 1})
+    broken = broken_rules(history.header, history.events, RequestedRecords)
+    assert [rule for rule in broken if rule == "AcknowledgedMetadataWrite"] == rules

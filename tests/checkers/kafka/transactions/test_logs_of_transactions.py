@@ -144,20 +144,6 @@ def test_a_healthy_coordinator_must_abort_a_transaction_soon_after_its_timeout()
     assert "was still open at 3.0" in result_of(header, events, TransactionTimeouts).violations[0].message
 
 
-@pytest.mark.parametrize(("has_waited", "is_late"), [(True, False), (False, True)])
-def test_a_write_that_takes_a_new_producer_id_may_wait_for_its_block(has_waited: bool, is_late: bool):
-    events = changed("txn-state-written", 2500, in_state("Ongoing"), timeout_us=100_000)
-    header = transactional_run().header
-    header = {**header, "timing": {**header["timing"], "transaction_abort_interval_us": 100_000}}
-    late = events[max(result_of(header, events, TransactionTimeouts).violations[0].events)]
-    promises = [
-        Event(0, at_us, "observe", "promise", node=late.node, value={"what": what, "promised": [0, 1]})
-        for what, at_us in (("producer id block", late.time_us if has_waited else 0), ("producer id", late.time_us))
-    ]
-    events = [one._replace(index=index) for index, one in enumerate([*events[: late.index], *promises, late])]
-    assert bool(result_of(header, events, TransactionTimeouts).violations) is is_late
-
-
 @pytest.mark.parametrize(("at_us", "broken"), [(3_700_000, ["OffsetInUseNeverExpires"]), (4_700_000, [])])
 def test_an_offset_does_not_expire_while_it_is_pending(at_us, broken):
     events = [one for one in transactional_run().events if one.time_us < at_us]

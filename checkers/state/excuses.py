@@ -1,0 +1,59 @@
+"""The exceptions to the rules of the four invariants and of recovery. Each function yields those of one kind.
+
+A checker first finds a breach, and then passes them to `BaseChecker.is_excused`. A docstring's first line is its row in
+the reference.
+"""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.excuses import End, Excuse
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.header import TimingName
+from fencepost.histories.partition_names import topic_of
+
+Excuses = Iterator[Excuse]
+#: Kafka's highest producer epoch.
+_MAX_PRODUCER_EPOCH = 32767
+_UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
+    "log_initial_task_delay_us",
+    "log_flush_start_offset_checkpoint_interval_us",
+)
+
+
+def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event) -> Excuses:
+    """What a replica deleted before its topic was tiered can come back with a crash, until its next checkpoint."""
+    timeline, node, key = state.timeline, opened.node, opened.key
+    deletion = timeline.last(closed.index, ev.LogStart, node=node, key=key)
+    if deletion is None or (isinstance(closed, ev.NodeStopped) and closed.how == "shutdown"):
+        return
+    known = timeline.last(deletion.index, ev.SettingsReceived, node=node, key=f"topic:{topic_of(key)}")
+    if known is None or known.settings.get("remote.storage.enable") != "true":
+        faults = [fault for fault in timeline.faults if node in fault.nodes and fault.time_us < closed.time_us]
+        since_us = max([deletion.time_us, *(timeline.fault_end_us(fault) or 0 for fault in faults)])
+        due_us = since_us + sum(timeline.header.timing.get(name, 0) for name in _UNTIL_CHECKPOINT)
+        yield Excuse(causes.NOT_YET_DUE, key, deletion.index, End(time_us=due_us))
+
+
+def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker: int, within_us: int) -> Excuses:
+    """An abort that needs a new producer id (KIP-890) waits until the broker can get a block from a controller."""
+    timeline, header = state.timeline, state.timeline.header
+    highest = int(header.properties.get("fencepost.producer.epoch.max", _MAX_PRODUCER_EPOCH))
+    start = timeline.last(NOW, ev.NodeStarted, node=broker)
+    promises = list(timeline.later(start.index if start else -1, ev.Promise, node=broker))
+    block = next((one for one in reversed(promises) if one.what == "producer id block"), None)
+    is_used_up = block is None or any(
+        one.what == "producer id" and one.promised[1] == block.promised[1] for one in promises
+    )
+    if ongoing.producer_epoch < highest - 1:
+        return
+    if block is not None and not is_used_up:
+        since_us = block.time_us
+    else:
+        settle_us = sum(header.recovery_us.get(part, 0) for part in ("connections", "quorum"))
+        since_us = state.faults.ready_since(Needs((broker,), state.voters.counted, settle_us))
+    yield Excuse(causes.POSTPONED, ongoing.key, ongoing.index, End(time_us=since_us + within_us))

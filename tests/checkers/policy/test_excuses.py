@@ -1,0 +1,152 @@
+"""Each exception ends, and is about one object: a finding that is moved beyond it is a violation.
+
+A *use* is a call of a function of `state.excuses` by a checker. Its examples are the pairs of `tolerance_pairs`.
+"""
+
+import ast
+import inspect
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+from unittest.mock import patch
+
+import pytest
+from tolerance_pairs import PAIRS
+from tolerance_pairs.pair import Pair
+
+from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Scene
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state import excuses
+
+CHECKERS = Path(excuses.__file__).parents[1]
+MAKERS = {
+    name: function
+    for name, function in inspect.getmembers(excuses, inspect.isfunction)
+    if function.__module__ == excuses.__name__ and not name.startswith("_")
+}
+#: The exceptions whose cause is permanent, and those that concern all nodes and keys.
+UNTIL_THE_RUN_ENDS: set[str] = set()
+OF_THE_WHOLE_CLUSTER: set[str] = set()
+
+
+class Use(NamedTuple):
+    """function: the one that calls `maker`. number: tells its calls of that maker apart."""
+
+    file: str
+    function: str
+    maker: str
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.function}:{self.maker}{self.number or ''}"
+
+
+def calls_in(path: Path) -> Iterator[tuple[str, ast.Call]]:
+    """Yield each call in a file, with the name of its function."""
+    for function in ast.walk(ast.parse(path.read_text())):
+        if isinstance(function, ast.FunctionDef):
+            yield from ((function.name, call) for call in ast.walk(function) if isinstance(call, ast.Call))
+
+
+def find_uses() -> dict[tuple[str, int, str], Use]:
+    """Return the uses by their file, line and maker."""
+    found: dict[tuple[str, int, str], Use] = {}
+    for path in sorted((CHECKERS / "kafka").rglob("*.py")):
+        for function, call in calls_in(path) if "import excuses" in path.read_text() else ():
+            if (name := ast.unparse(call.func)).startswith("excuses."):
+                use = Use(str(path.relative_to(CHECKERS / "kafka")), function, name.removeprefix("excuses."), 0)
+                found[str(path), call.lineno, use.maker] = use._replace(
+                    number=sum(other[:3] == use[:3] for other in found.values())
+                )
+    return found
+
+
+USES = find_uses()
+Move = Callable[[Scene, Excuse], Scene]
+
+
+def applied_in(pair: Pair, moved: Use | None = None, move: Move | None = None) -> tuple[dict[Use, Excuse], list[str]]:
+    """Check a pair's tolerated history, and move the findings that one use covers.
+
+    Return an exception of each use that has covered a finding, and the violated rules.
+    """
+    made: dict[int, tuple[Use, Excuse]] = {}
+    applied: dict[Use, Excuse] = {}
+    apply = Policy.excuse
+
+    def noting(name: str) -> Callable[..., list[Excuse]]:
+        def maker(*arguments: object, **named: object) -> list[Excuse]:
+            caller, found = sys._getframe(1), list(MAKERS[name](*arguments, **named))
+            if use := USES.get((caller.f_code.co_filename, caller.f_lineno, name)):
+                made.update((id(one), (use, one)) for one in found)
+            return found
+
+        return maker
+
+    def moving(policy: Policy, candidates: list[Excuse], scene: Scene) -> Excuse | None:
+        excuse = apply(policy, candidates, scene)
+        if excuse is None or id(excuse) not in made:
+            return excuse
+        use, _ = made[id(excuse)]
+        applied[use] = excuse
+        return apply(policy, [excuse], move(scene, excuse)) if move and use == moved else excuse
+
+    with ExitStack() as patches:
+        patches.enter_context(patch.object(Policy, "excuse", moving))
+        for name in MAKERS:
+            patches.enter_context(patch.object(excuses, name, noting(name)))
+        results = pair.build(False)
+    return applied, [violation.rule for result in results for violation in result.violations]
+
+
+@cache
+def examples() -> dict[Use, tuple[Pair, Excuse]]:
+    return {use: (pair, excuse) for pair in reversed(PAIRS) for use, excuse in applied_in(pair)[0].items()}
+
+
+def past_the_end(scene: Scene, excuse: Excuse) -> Scene:
+    index, time_us = excuse.until
+    if index < END_OF_RUN.event:
+        return scene._replace(first=index + 1, last=index + 1)
+    return scene._replace(first_us=time_us + 1)
+
+
+def before_the_beginning(scene: Scene, excuse: Excuse) -> Scene:
+    return scene._replace(first=excuse.since - 1, last=excuse.since - 1)
+
+
+def to_another_object(scene: Scene, _: Excuse) -> Scene:
+    return scene._replace(subjects=["another"])
+
+
+@pytest.mark.parametrize("use", USES.values(), ids=str)
+def test_a_finding_beyond_an_exception_is_a_violation(use: Use) -> None:
+    assert use in examples(), "add a pair to `tolerance_pairs` whose tolerated history needs this exception"
+    pair, excuse = examples()[use]
+    assert (excuse.until == END_OF_RUN) == (use.maker in UNTIL_THE_RUN_ENDS)
+    assert (excuse.about == WHOLE_CLUSTER) == (use.maker in OF_THE_WHOLE_CLUSTER)
+    moves = [before_the_beginning if excuse.until == END_OF_RUN else past_the_end]
+    for move in moves + [to_another_object] * (excuse.about != WHOLE_CLUSTER):
+        assert applied_in(pair, use, move)[1], move.__name__
+
+
+def test_each_exception_is_used() -> None:
+    assert {use.maker for use in USES.values()} == MAKERS.keys()
+
+
+@pytest.mark.parametrize(
+    ("scene", "is_covered"),
+    [
+        (Scene(["a"], 5, 0, 5), True),
+        (Scene(["a"], 9, 100, 20), True),
+        (Scene(["a"], 1, 0, 4), False),
+        (Scene(["a"], 10, 0, 10), False),
+        (Scene(["a"], 9, 101, 9), False),
+        (Scene(["b", 1], 5, 0, 5), False),
+    ],
+)
+def test_the_limits_of_an_exception_are_inclusive(scene: Scene, is_covered: bool) -> None:
+    assert Excuse(PAIRS[0].reason, "a", 5, End(9, 100)).covers(scene) is is_covered
