@@ -28,6 +28,7 @@ VERBS = {
     **dict.fromkeys(("corrupt", "corrupt-record", "corrupt-log", "corrupt-disk"), "corrupted-record"),
     **dict.fromkeys(("elect", "unclean-election", "preferred-election"), "elect-leader"),
     "cut-link": "link",
+    "one-way-partition": "one-way",
     "split-brain": "halves",
     "lose": "loss",
     "jump-clock": "clock-jump",

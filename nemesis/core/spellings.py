@@ -4,6 +4,7 @@
 {"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
 """
 
+import re
 from collections.abc import Container, Mapping
 from typing import Any
 
@@ -65,7 +66,7 @@ def stored_times(data: dict[str, Any], names: dict[str, str], where: str) -> dic
             read[stored] = UNTIL_HEALED_US
             continue
         try:
-            if value[-1:].isdigit():
+            if re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", value.strip()):
                 raise InputError(f"{value!r} has no unit; use a duration such as {value}s or {value}ms")
             read[stored] = read_duration(value.removeprefix("-")) * (-1 if value.startswith("-") else 1)
         except InputError as error:

@@ -31,6 +31,7 @@ _SPELLINGS = {
     r"^((?:kill|pause|shutdown|restart) .*?[0-9]) (?=(?:broker|controller) [0-9])": r"\1 and ",
     r"\bby 0\.([0-9])(?= |$)": r"by \g<1>0%",
     r" ?-> ?": " to ",
+    r"\b0?0:0?([0-9]{1,2})\b(?!:)": r"\1s",
     r"^(?:split|partition) (?:the )?(?:cluster |network )?in(?:to)? (?:two )?(?:half|halves|two)": "halves",
     r"^add (\S+) (?:of )?(?:latency|delay)(?: to| on)?(.*)": r"delay\2 by \1",
     r"^expire (?:the )?(?:zookeeper|zk) session": "expire-session",
@@ -69,7 +70,8 @@ def corrections(line: str) -> Iterator[str]:
 def likeliest_kind(line: str) -> str:
     """Return the kind of fault whose example suits a wrong line."""
     if meant := _with_known_kind(line):
-        return split_kind(meant)[0].kind
+        clauses = split_kind(meant)[0]
+        return "loss" if clauses.verb == "drop" and "%" in line else clauses.kind
     return next(iter(KIND_ALIASES.get(line.split()[0].lower(), ())), "pause")
 
 

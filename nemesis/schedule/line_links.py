@@ -28,7 +28,7 @@ def take_links(clauses: Clauses) -> None:
     if clauses.kind == "one-way" and not is_directed and "direction" not in clauses.fields:
         raise InputError("one-way needs a direction")
     if has_other_end:
-        first, second = _whole_ensemble(first) if is_directed else first, _whole_ensemble(second)
+        first, second = _whole_ensemble(first) if is_directed or _is_outside(second) else first, _whole_ensemble(second)
     one, other = target_of(first, clauses.own, second), target_of(second, clauses.own, first)
     direction = "out"
     # The target is the more specific end, because the other end is then chosen among the remaining nodes.
@@ -73,6 +73,15 @@ def _whole_ensemble(end: Nodes) -> Nodes:
     if only and only.word.lower() in ("zookeeper", "zk") and not (only.ids or only.count or only.typed("ANY", "OTHER")):
         return Nodes(((replace(only, count="all"),),))
     return end
+
+
+def _is_outside(end: Nodes) -> bool:
+    """Return whether an end leaves ZooKeeper's servers to the other end. "The rest" and "the other servers" do not."""
+    return not any(
+        member.is_everyone or member.typed("OTHER") or (member.role in ("zookeeper", "server", "") and not member.ids)
+        for group in end.groups
+        for member in group
+    )
 
 
 def _vagueness(end: Mapping[str, Any]) -> tuple[bool, bool]:

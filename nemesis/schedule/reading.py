@@ -1,5 +1,6 @@
 """Read faults from the data of a spec or a schedule file, and check their fields against their kinds."""
 
+import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -145,6 +146,15 @@ def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
             )
     for index, fault in enumerate(faults):
         for field_name, name in references(fault):
+            if (
+                field_name == "but"
+                and name not in names
+                and re.fullmatch(r"(\D+ )?[\d,]+|.*(leader|controller).*", name)
+            ):
+                raise FaultError(
+                    f"{where}: fault {index}: `but` spares the node of a named fault, and cannot take nodes such as "
+                    f"{name!r:.60}; list the others, as in `brokers 2,3`"
+                )
             if name not in names:
                 raise FaultError(
                     f"{where}: fault {index}: {field_name} is {name!r:.60}, but no fault has that name; "

@@ -11,10 +11,12 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import TRAITS_BY_PLANE
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, later
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.lines import GRAMMAR, fault_line, typed_fault
 from fencepost.nemesis.schedule.occurrences import occurrences
-from fencepost.nemesis.schedule.reading import parse_fault
+from fencepost.nemesis.schedule.reading import parse_fault, schedule_from_data
 
 
 def read(line: str, *own: str) -> Fault:
@@ -29,6 +31,10 @@ def read(line: str, *own: str) -> Fault:
         ("drop from broker 2", "one-way broker 2 direction=out"),
         ("partition broker 1 from the rest", "isolate broker 1"),
         ("partition broker 1 from zookeeper", "cut-roles broker 1 others=zookeepers"),
+        ("partition zookeeper from broker 1", "partition broker 1 from zookeeper"),
+        ("partition zookeeper from the controller", "partition the controller from zookeeper"),
+        ("partition zookeeper from the rest", "isolate zookeeper"),
+        ("one-way partition from broker 1 to broker 2", "drop from broker 1 to broker 2"),
         ("partition the cluster for 1s", "halves for 1s"),
         ("drop 30% of packets from 1 to 2", "loss node 1 other=2 direction=out loss_per_mille=300"),
         ("flap the link between brokers 1 and 2 every second", "flap broker 1 from broker 2 period=1s"),
@@ -192,3 +198,18 @@ def test_repetitions_are_complete_and_have_an_end() -> None:
 def test_a_line_with_another_meaning_is_only_called_an_example(line: str) -> None:
     with pytest.raises(InputError, match="an example is"):
         typed_fault(line)
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("kill broker 1 at 0:10", 'is not a duration; .* try "kill broker 1 at 10s"'),
+        ("drop 10% of packets", 'an example is "drop from broker 1 to brokers by 20%'),
+        ("kill all brokers but 1", "`but` spares the node of a named fault, .* list the others"),
+        ("kill all brokers but broker 1", "`but` spares the node of a named fault"),
+        ("kill all brokers but first", "no fault has that name"),
+    ],
+)
+def test_a_refusal_gives_its_true_reason(line: str, said: str) -> None:
+    with pytest.raises((InputError, FaultError), match=said):
+        schedule_from_data([stored_form(typed_fault(line, "2s"), "")], "the schedule")
