@@ -34,6 +34,7 @@ class UserRule:
     file: where it is defined. It is only shown: a stored run must never cause code to be loaded.
     digest: that of the file, if it was loaded from one. A campaign does not resume with a rule that has changed.
     code: the function or the class. None if a stored run names the rule, and the user has not given it.
+    path: the absolute form of `file`; not stored.
     """
 
     name: str
@@ -42,6 +43,7 @@ class UserRule:
     digest: str = ""
     code: Callable[..., Any] | None = field(default=None, compare=False, repr=False)
     is_class: bool = field(default=False, compare=False, repr=False)
+    path: str = field(default="", compare=False, repr=False)
 
     @property
     def missing_words(self) -> str:
@@ -58,6 +60,17 @@ class UserRule:
         if not isinstance(data, list | tuple) or not all(map(_is_stored_rule, data)):
             raise InputError(f"{where}: user_rules must be a list of objects with the texts {', '.join(_STORED)}")
         return tuple(cls(*(rule[name] for name in _STORED)) for rule in data)
+
+
+@dataclass(slots=True)
+class RuleLog:
+    """The file and the name of each rule that this process has defined, and of those that a run has checked."""
+
+    defined: set[tuple[str, str]] = field(default_factory=set)
+    checked: set[tuple[str, str]] = field(default_factory=set)
+
+
+RULE_LOG = RuleLog()
 
 
 def _is_stored_rule(data: object) -> bool:
@@ -80,7 +93,9 @@ def user_rule(code: Callable[..., Any]) -> UserRule:
             raise InputError(f"@user_rule: {code.__name__}.{name} is never called; only {ON_EVENT} and {ON_END} are")
     statement = " ".join((inspect.getdoc(code) or "").partition("\n\n")[0].split())
     file = os.path.relpath(function.__code__.co_filename)
-    return UserRule(code.__name__, statement, file, code=code, is_class=is_class)
+    path = os.path.realpath(file)
+    RULE_LOG.defined.add((path, code.__name__))
+    return UserRule(code.__name__, statement, file, code=code, is_class=is_class, path=path)
 
 
 def with_code(named: Iterable[UserRule], given: Iterable[UserRule]) -> tuple[UserRule, ...]:

@@ -16,7 +16,7 @@ from fencepost.checkers.core.findings import KEPT_PER_RULE, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.histories.errors import error_words
 from fencepost.histories.event import Event
-from fencepost.histories.user_rule import ON_END, UserRule
+from fencepost.histories.user_rule import ON_END, RULE_LOG, UserRule
 from fencepost.histories.vocabulary import QuietEnd
 
 #: The name of the result of each such rule.
@@ -43,6 +43,7 @@ class UserChecker:
     def finish(self) -> Result:
         """Return the result. Call it once, after the last event."""
         name = self._rule.name
+        RULE_LOG.checked.add((self._rule.path, name))
         if self._rule.code is None:
             self._claim.leave_open(Gap(GapKind.NOT_CHECKED, self._rule.missing_words))
         elif any(isinstance(event, QuietEnd) for event in reversed(self._events)):

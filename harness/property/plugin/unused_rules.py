@@ -1,0 +1,106 @@
+"""Names each rule of a test file or a `conftest.py` that no run has checked. Defining a rule does not switch it on."""
+
+import os
+from fnmatch import fnmatch
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from fencepost.harness.property.context import context
+from fencepost.histories.user_rule import RULE_LOG
+
+_FROM_WORKER = "fencepost_rules"
+
+
+class _Unused(NamedTuple):
+    """A rule that one process has not checked.
+
+    tests: the ids of all tests that could use it, or None if pytest has collected only some of them.
+    """
+
+    file: str
+    name: str
+    tests: list[str] | None
+
+
+class UnusedRules:
+    """The hooks. The session fails for such a rule if all tests of its file, or below its `conftest.py`, have run."""
+
+    def __init__(self) -> None:
+        self._collected: dict[Path, list[str]] = {}
+        self._ran = set[str]()
+        self._of_workers: list[_Unused] = []
+        #: Each line of the summary, and whether it fails the session.
+        self._lines: dict[str, bool] = {}
+
+    def pytest_collectstart(self, collector: pytest.Collector) -> None:
+        if isinstance(collector, pytest.Module):
+            self._collected.setdefault(collector.path.resolve(), [])
+
+    def pytest_itemcollected(self, item: pytest.Item) -> None:
+        self._collected.setdefault(item.path.resolve(), []).append(item.nodeid)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.when == "call" and (report.passed or hasattr(report, "wasxfail")):
+            self._ran.add(report.nodeid)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        """Add what a worker of pytest-xdist has found."""
+        unused, checked = getattr(node, "workeroutput", {}).get(_FROM_WORKER, ((), ()))
+        self._of_workers += (_Unused(*rule) for rule in unused)
+        RULE_LOG.checked.update(map(tuple, checked))
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        config = session.config
+        unused = self._unused(config)
+        if hasattr(config, "workeroutput"):
+            config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(RULE_LOG.checked)
+            return
+        for file, name, tests in (*unused, *self._of_workers) if self._ran else ():
+            if (file, name) not in RULE_LOG.checked:
+                fails = tests is not None and self._ran.issuperset(tests)
+                advice = f"; add @pytest.mark.fencepost(user_rules=[{name}]) to a test" if fails else " in this session"
+                place = os.path.relpath(file, config.invocation_params.dir)
+                self._lines[f"{place}: no test has checked the rule {name}{advice}"] = fails
+        if any(self._lines.values()) and session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus, context.summary = pytest.ExitCode.TESTS_FAILED, None
+
+    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:
+        if self._lines:
+            terminalreporter.section("fencepost: unused rules")
+        for line, fails in self._lines.items():
+            terminalreporter.line(f"FAILED {line}" if fails else line, red=fails, yellow=not fails)
+
+    def _unused(self, config: pytest.Config) -> list[_Unused]:
+        found = []
+        for file, name in sorted(RULE_LOG.defined - RULE_LOG.checked):
+            path = Path(file)
+            if path.name == "conftest.py":
+                found.append(_Unused(file, name, self._tests_in(_test_files(path.parent, config), config)))
+            elif path in self._collected:
+                found.append(_Unused(file, name, self._tests_in([path], config)))
+        return found
+
+    def _tests_in(self, files: list[Path], config: pytest.Config) -> list[str] | None:
+        named = (argument.partition("::") for argument in config.args)
+        in_part = {(config.invocation_params.dir / file).resolve() for file, _, test in named if test}
+        if config.getoption("lf", False) or any(file in in_part or file not in self._collected for file in files):
+            return None
+        return [test for file in files for test in self._collected[file]]
+
+
+def _test_files(top: Path, config: pytest.Config) -> list[Path]:
+    """Return the files below a folder in which pytest looks for tests."""
+    files = []
+    for folder, folders, names in os.walk(top):
+        folders[:] = [name for name in folders if not _matches(name, config.getini("norecursedirs"))]
+        if "pyvenv.cfg" in names:
+            folders.clear()
+        files += [Path(folder, name).resolve() for name in names if _matches(name, config.getini("python_files"))]
+    return files
+
+
+def _matches(name: str, patterns: list[str]) -> bool:
+    return any(fnmatch(name, pattern) for pattern in patterns)

@@ -1,0 +1,52 @@
+"""A rule that is only defined must not pass for one that was checked."""
+
+from pathlib import Path
+
+import pytest
+from plugged_pytest import run_pytest
+
+pytestmark = pytest.mark.slow
+
+RULE = """
+import pytest
+from fencepost import user_rule
+
+@user_rule
+def has_events(events, check):
+    check(bool(events), events[0])
+"""
+PLAIN = "\ndef test_plain(): pass\ndef test_other(): pass\n"
+USING = """
+@pytest.mark.fencepost(user_rules=[has_events], duration="2s")
+def test_using(cluster):
+    cluster.run([]).assert_valid()
+"""
+NAMED = "no test has checked the rule has_events"
+
+
+@pytest.mark.parametrize(
+    ("tests", "options", "code", "is_named"),
+    [
+        (PLAIN, (), 1, True),
+        (PLAIN, ("-n", "1"), 1, True),
+        (PLAIN, ("test_kafka.py::test_plain",), 0, True),
+        (PLAIN + USING, ("-k", "plain"), 0, True),
+        (PLAIN + USING, (), 0, False),
+        (PLAIN + USING, ("-n", "2"), 0, False),
+    ],
+)
+def test_an_unused_rule_is_named_and_fails_a_run_of_its_whole_file(
+    tmp_path: Path, tests: str, options: tuple[str, ...], code: int, is_named: bool
+) -> None:
+    done = run_pytest(tmp_path, RULE + tests, *options)
+    assert (done.returncode, NAMED in done.stdout) == (code, is_named), done.stdout
+
+
+@pytest.mark.parametrize(("options", "code"), [((), 1), (("test_kafka.py",), 0)])
+def test_a_rule_of_a_conftest_fails_a_run_of_all_tests_below_it(
+    tmp_path: Path, options: tuple[str, ...], code: int
+) -> None:
+    (tmp_path / "conftest.py").write_text(RULE)
+    (tmp_path / "test_more.py").write_text(PLAIN)
+    done = run_pytest(tmp_path, PLAIN, *options)
+    assert (done.returncode, f"conftest.py: {NAMED}" in done.stdout) == (code, True), done.stdout
