@@ -296,7 +296,7 @@ def history_file(path: Path) -> Path:
 def read_json(path: Path) -> Any:
     """Return the content of a JSON file. Raises InputError, which names the file and the position."""
     try:
-        return json.loads(decoded(path.read_bytes()), object_pairs_hook=lambda pairs: _object(pairs, path))
+        return json.loads(decoded(path.read_bytes()), object_pairs_hook=lambda pairs: unique_fields(pairs, path))
     except OSError as error:
         raise InputError(f"{path}: cannot be read: {error.strerror or error}") from None
     except UnicodeDecodeError:
@@ -320,13 +320,13 @@ def _json_mistake(error: json.JSONDecodeError) -> str:
     return error.msg
 
 
-def _object(pairs: list[tuple[str, Any]], path: Path) -> dict[str, Any]:
+def unique_fields(pairs: list[tuple[str, Any]], where: Path | str) -> dict[str, Any]:
     """Return the pairs as a dict. Raises InputError for a duplicate field."""
     read = dict(pairs)
     if len(read) < len(pairs):
         names = [name for name, _ in pairs]
         twice = next(name for name in names if names.count(name) > 1)
-        raise InputError(f"{path}: an object has the field {twice!r:.60} twice; give it once")
+        raise InputError(f"{where}: an object has the field {twice!r:.60} twice; give it once")
     return read
 
 

@@ -1,6 +1,5 @@
 """Lists a command's options by purpose. The few that a newcomer needs come first, and `-h` has only those."""
 
-import copy
 import inspect
 from collections.abc import Sequence
 from typing import Any
@@ -35,15 +34,6 @@ _PURPOSES = {
     ),
     "Output": "verbose json junit store records report explain patch reassignment",
 }
-
-
-class SpelledOnce(click.Option):
-    """An option whose help hides all long flags but the first."""
-
-    def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
-        shown = copy.copy(self)
-        shown.opts = [self.opts[0], *(flag for flag in self.opts[1:] if not flag.startswith("--"))]
-        return click.Option.get_help_record(shown, ctx)
 
 
 class WithBriefHelp(click.Command):

@@ -1,6 +1,7 @@
 """The options that several commands share. Each is declared once, and means the same in every command."""
 
 import contextlib
+import os
 import shlex
 import sys
 from collections.abc import Callable, Collection, Iterator
@@ -11,7 +12,7 @@ import click
 from click.core import ParameterSource
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.help import SpelledOnce
+from fencepost.harness.cli.single_option import SingleOption
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, OpenChoice, Text
 from fencepost.harness.run_options.given import DEFAULT_CLIENTS, DEFAULT_STORE
 from fencepost.harness.runtime.text.plain import remark
@@ -52,7 +53,7 @@ class Option:
         settings = {"is_flag": True} if self._kind is FLAG else {"type": self._kind}
         text = f"{self._meaning}  [default: {self._unset}]" if self._unset else self._meaning
         settings |= {"help": text, "show_default": not self._unset, **self._settings}
-        return click.option(*self._names.split(), cls=SpelledOnce, **settings)(command)
+        return click.option(*self._names.split(), cls=SingleOption, **settings)(command)
 
 
 def declared(*options: Option) -> Callable[[Command], Command]:
@@ -309,7 +310,10 @@ KAFKA_CODE = (
         "--kafka-code",
         Text("VERSION|PATH"),
         "Let Kafka's own classes decide in place of the model: those of a release, a distribution, a built "
-        "source tree, or a jar or folder that goes before the baseline's. Needs a JDK.",
+        "source tree, or a jar or folder that goes before the baseline's. Repeat it for several, the first one first. "
+        "Needs a JDK.",
+        multiple=True,
+        callback=lambda _context, _option, paths: os.pathsep.join(dict.fromkeys(paths)) if paths else None,
     ),
     Option(
         "--kafka-parts",
@@ -427,7 +431,7 @@ SIMULATED_CLUSTER = (
     *(servers.here(unset="3; 4 or 5 in some seeds that choose the brokers") for servers in QUORUM[:2]),
     *QUORUM[2:],
     BROKERS.here(unset="3 to 6, chosen by the seed; 3 with a schedule or any option that describes the cluster"),
-    CLIENTS,
+    CLIENTS.here(unset=str(DEFAULT_CLIENTS), default=None),
     Option(
         "--profile",
         Choice(["campaign", "kafka-timeouts", "kafka-defaults"]),

@@ -1,6 +1,7 @@
 """Class paths of Kafka: those of a distribution and of a built source tree, and the release that one has."""
 
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 from fencepost.histories.errors import InputError
@@ -28,10 +29,34 @@ def class_path_in(home: Path) -> str:
     if len(servers) > 1:
         raise InputError(f"{home}: has several builds ({', '.join(servers)}); run `./gradlew clean jar` there")
     if servers:
-        return ":".join(map(str, jars))
+        return ":".join(map(str, _with_latest_output(folder, jars)))
     if (folder / "gradlew").exists():
         raise InputError(f"{home}: this source tree is not built; run `./gradlew jar` there")
     raise InputError(f"{home}: not an unpacked Kafka distribution; it has no libs/kafka_*.jar")
+
+
+def _with_latest_output(tree: Path, jars: list[Path]) -> list[Path]:
+    """Put each module's compiled classes first, and its own jar in place of the server's copy.
+
+    `./gradlew :metadata:classes` renews neither jar, and `:metadata:jar` not the copy.
+    """
+    classes: list[Path] = []
+    entries = {jar.name: jar for jar in reversed(jars)}
+    for build in sorted(build for depth in (1, 2, 3) for build in tree.glob("*/" * depth + "build")):
+        own = {jar.name: jar for jar in build.glob("libs/*.jar") if jar.name in entries}
+        module = "-".join(build.parent.relative_to(tree).parts)
+        if own or any(re.match(rf"kafka-{re.escape(module)}-\d", name) for name in entries):
+            entries |= own
+            folders = [folder for name in ("java", "scala") if (folder := build / "classes" / name / "main").is_dir()]
+            # The jar of the clients renames their libraries, so its classes differ even without a change.
+            if module != "clients" or _has_newer_class(folders, own.values()):
+                classes += folders
+    return [*classes, *(entries[name] for name in dict.fromkeys(jar.name for jar in jars))]
+
+
+def _has_newer_class(folders: Iterable[Path], jars: Iterable[Path]) -> bool:
+    packed_ns = max((jar.stat().st_mtime_ns for jar in jars), default=0)
+    return any(file.stat().st_mtime_ns >= packed_ns for folder in folders for file in folder.rglob("*.class"))
 
 
 def class_path_of_fetched(folder: Path) -> str:

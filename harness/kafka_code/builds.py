@@ -1,5 +1,6 @@
 """Finds the builds that --kafka-code and --kafka-baseline name."""
 
+import os
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
@@ -102,16 +103,19 @@ def _release_in(build: Build) -> str:
 
 
 def _build(name: str, option: str, below: Build | str | None) -> Build:
-    """Read a release or a path. A jar or a folder of classes goes before the build or the release `below`."""
+    """Read a release, a path or a class path. A jar or a folder of classes goes before the build `below`."""
     path, entries, release = Path(name), list[Path](), None
+    first, separator, others = name.partition(os.pathsep)
+    if separator and not path.exists():
+        return _before(first, _build(others, option, below), option)
     if is_version(name):
         name = release = _exact(name)
     elif not name or not path.exists():
         raise InputError(f"{option} {name}: there is no such file or folder; give a path, or a release such as 4.4.0")
     elif ":" in str(path.resolve()):
         raise InputError(f"{option} {name}: a Java class path cannot have a colon; move it")
-    elif (path / "gradlew").exists() or any(path.glob("libs/kafka_*.jar")):
-        entries = _with_module_jars(path.resolve(), entries_of(class_path_in(path)))
+    elif _is_whole(path):
+        entries = entries_of(class_path_in(path))
     elif not classes_in([path]):
         raise InputError(
             f"{option} {name}: has no class of Kafka; give a distribution, a built source tree, a jar, "
@@ -128,7 +132,14 @@ def _build(name: str, option: str, below: Build | str | None) -> Build:
     return build_of(name, entries, release)
 
 
-def _with_module_jars(tree: Path, jars: Sequence[Path]) -> list[Path]:
-    """Prefer each module's own jar, because `./gradlew :metadata:jar` leaves the server's copy of it outdated."""
-    own = {jar.name: jar for jar in sorted(tree.glob("*/build/libs/*.jar"))}
-    return list(dict.fromkeys(own.get(jar.name, jar) for jar in jars))
+def _before(name: str, rest: Build, option: str) -> Build:
+    """Return the build that has a jar or a folder of classes before the rest."""
+    if is_version(name) or _is_whole(Path(name)):
+        raise InputError(f"{option} {name}: is all of Kafka, so {rest.name} would never run; give it last, or alone")
+    entries = _build(name, option, rest).entries
+    return build_of(f"{name}{os.pathsep}{rest.name}", [*map(Path, entries)], rest.release)
+
+
+def _is_whole(path: Path) -> bool:
+    """Return whether a folder is a source tree or a distribution."""
+    return (path / "gradlew").exists() or any(path.glob("libs/kafka_*.jar"))

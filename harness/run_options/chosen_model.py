@@ -8,13 +8,9 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     is_spec,
 )
-from fencepost.harness.simulation.schedules.stored_schedule import (
-    another_run,
-)
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 
 
@@ -30,8 +26,6 @@ def with_chosen_model(spec: RunSpec, options: ModelOptions) -> RunSpec:
 def with_chosen_code(spec: RunSpec, options: SimulationOptions) -> tuple[RunSpec, list[str]]:
     """Return the spec with --kafka-code, and a note if that is not the code of its stored run. Raises InputError."""
     stored = spec.kafka_code
-    if stored is not None and spec.release is None:  # the options have described another cluster
-        spec = spec.with_kafka_code(stored)
     spec = spec.with_kafka_code(
         options.kafka_code, options.kafka_baseline, options.exclude_class, options.kafka_version, options.kafka_parts
     )
@@ -53,18 +47,10 @@ def is_written(schedule: GivenSchedule | None) -> bool:
     return not any(fault.is_generated for fault in schedule.faults)
 
 
-def with_model(
-    spec: RunSpec, options: ModelOptions, schedule: GivenSchedule | None, is_implied: bool
-) -> tuple[RunSpec, list[str]]:
-    """Return the spec with its flaws, and a note if they are not those of its stored run."""
-    if schedule is None or not is_spec(schedule.data) or "target" in schedule.data:
-        return with_chosen_model(as_released(spec, doubts_model=True) if is_implied else spec, options), []
-    if spec.flaws is not None:
-        stored = spec_from_data(schedule.data, schedule.source)
-        if spec.release is None and stored.release is not None and spec.mode in stored.release.modes:
-            spec = spec.with_release(exact_release(stored))
-        if (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode):
-            spec = as_released(spec, doubts_model=bool(stored.doubted_flaws))
-    chosen = with_chosen_model(spec, options)
-    option = "--repaired" if options.repaired else "--as-released"
-    return chosen, [] if chosen.flaws == spec.flaws else [another_run(schedule.source, option)]
+def with_model(spec: RunSpec, options: ModelOptions, stored: RunSpec | None, is_implied: bool) -> RunSpec:
+    """Return the spec with its flaws. A stored run that had them gets those of its new release or mode."""
+    if stored is None:
+        spec = as_released(spec, doubts_model=True) if is_implied else spec
+    elif spec.flaws is not None and (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode):
+        spec = as_released(spec, doubts_model=bool(stored.doubted_flaws))
+    return with_chosen_model(spec, options)

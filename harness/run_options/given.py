@@ -140,6 +140,12 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     transaction_version: str | None = None
     #: The command has set `workload_kind`, and not the user.
     has_own_workload: bool = False
+    #: `clients` was given, perhaps with its default value.
+    has_clients: bool = False
+
+    @classmethod
+    def of(cls, parameters: dict[str, Any]) -> Self:
+        return super().of({**parameters, "has_clients": parameters.get("clients") is not None})
 
 
 class SearchOptions(VerdictOptions):

@@ -18,7 +18,7 @@ from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 _TRANSACTIONAL_ID = "transactional.id"
 #: The properties that only the members of a group use.
-_OF_MEMBERS = ("group.protocol", "group.remote.assignor", "partition.assignment.strategy", "enable.auto.commit")
+OF_MEMBERS = ("group.protocol", "group.remote.assignor", "partition.assignment.strategy", "enable.auto.commit")
 #: The operations that start a member.
 _JOINS = ("poll", "subscribe", "commit-offsets")
 
@@ -78,7 +78,7 @@ def check_effects(spec: RunSpec, options: SimulationOptions, schedule: str) -> l
     if spec.workload is not None and not any(map(_joins_group, spec.operations)):
         _, of_current_consumer = consumer_options(options)
         for given in of_current_consumer:
-            if given.name in _OF_MEMBERS:
+            if given.name in OF_MEMBERS:
                 raise InputError(
                     f"--consumer-property {given.name}: the workload of {schedule} has no consumer; "
                     "add a poll to it, or leave the property out"

@@ -22,6 +22,7 @@ from fencepost.harness.run_options.configuration_files import (
 from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
+from fencepost.harness.run_options.stored_run import changes_from, with_typed_options
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.schedules.schedule_file import (
@@ -32,15 +33,12 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_simulation,
     with_own_workload,
 )
-from fencepost.harness.simulation.schedules.stored_schedule import (
-    another_run,
-    with_generated_faults,
-    with_stored_run,
-)
+from fencepost.harness.simulation.schedules.stored_schedule import with_generated_faults
 from fencepost.harness.simulation.spec.fault_times import long_enough
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.harness.simulation.workload.own_workload import with_own_operations, with_workload_file
 from fencepost.harness.simulation.workload.procedure_faults import kinds_around_steps
@@ -179,7 +177,13 @@ def build_spec(
         if is_campaign:
             kinds_around_steps(typed.faults)  # only to raise InputError
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
-    if schedule is not None:
+    stored = None
+    if schedule is not None and is_spec(schedule.data) and "target" not in schedule.data:
+        stored = spec_from_data({**schedule.data, "faults": spec.faults}, schedule.source)
+        spec = with_typed_options(stored, spec, options, configuration, schedule.source)
+        spec = replace(spec, seed=seed if has_seed else stored.seed)
+        differences += _kept_without_bug(spec, options) if NO_BUG in options.bugs else []
+    elif schedule is not None:
         spec, remarks = _with_schedule(spec, schedule, options, has_seed)
         differences += remarks
     spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
@@ -198,8 +202,7 @@ def build_spec(
         spec = with_release_timeouts(spec, version_of(configuration.release))
         is_named = options.kafka_version is not None or listed_release(configuration.release) is not None
         is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
-        spec, changes = with_model(spec, options, schedule, is_implied and spec.kafka_code is None)
-        differences += changes
+        spec = with_model(spec, options, stored, is_implied and spec.kafka_code is None)
     answer = _run_options(spec, configuration, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
@@ -218,6 +221,8 @@ def build_spec(
         from fencepost.harness.run_options.procedure_spec import with_writable_topics
 
         answer = answer._replace(spec=with_writable_topics(answer.spec, answer.topics))
+    if stored is not None:  # a campaign has seeds of its own
+        differences += changes_from(replace(stored, seed=spec.seed) if is_campaign else stored, answer.spec, source)
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")
@@ -357,7 +362,7 @@ def _with_weakest_topic(run_options: RunOptions) -> RunOptions:
 def _with_schedule(
     spec: RunSpec, schedule: GivenSchedule, options: SimulationOptions, has_seed: bool
 ) -> tuple[RunSpec, list[str]]:
-    """Add what the schedule has beside its faults. For a stored run, also return a line for each difference.
+    """Add what the schedule has beside its faults, and return notes on what is not used.
 
     The user's own workload is always run. That of an example fits only the default cluster, and gives way to a
     generated one if an option asks for another run.
@@ -366,18 +371,8 @@ def _with_schedule(
     describes = _describes_cluster(options)
     has_cluster = describes or options.clients != DEFAULT_CLIENTS
     has_duration = options.duration is not None
-    if is_spec(data):  # a whole stored run
-        spec, notes = with_stored_run(
-            spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
-        )
-        if NO_BUG in options.bugs:
-            spec = replace(spec, bugs=(), plugins=tuple(plugin for plugin in spec.plugins if not plugin.changes))
-            notes += _kept_without_bug(spec, options)
-        is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
-        notes += [another_run(source, "--transaction-version")] if is_other else []
-        if spec.with_release(options.kafka_version) != spec:
-            notes.append(another_run(source, "--kafka-version"))
-        return spec, notes
+    if is_spec(data):  # of a run on real servers, of which only the faults can be simulated
+        return spec, [f"{source}: it is a run on real servers, so only its faults are used"]
     if any(fault.is_generated for fault in schedule.faults) and not own_fields(data) and spec.procedure is None:
         # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
         generating = replace(spec, faults=None, duration_us=options.duration or 0)

@@ -73,6 +73,12 @@ WIRE_PROPERTIES = (
 )
 
 
+def live_defaults(mode: Mode, replicas: int) -> dict[str, str]:
+    """Return the brokers' settings that apply unless the user gives others."""
+    replication = {"default.replication.factor": str(replicas), "min.insync.replicas": str(min(2, replicas))}
+    return {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
+
+
 @dataclass(frozen=True, slots=True)
 class Limits:
     """Limits on the resources that clients can make the cluster use. socket.request.max.bytes limits a frame.
@@ -163,8 +169,6 @@ def wire_spec(
     if unused := given.keys() - server_fields().keys():
         raise InputError(f"{min(unused)}: the simulated cluster does not use this property; remove it")
     factor = min(brokers, int(given.get("default.replication.factor", 3)))
-    replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
-    defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
     # The brokers' ids must stay below those of the controllers.
     highest_first_id = max(1, FIRST_CONTROLLER_ID - brokers)
     if type(first_broker_id) is not int or not 0 <= first_broker_id <= highest_first_id:
@@ -175,7 +179,7 @@ def wire_spec(
         mode,
         "kafka-defaults",
         Shape(brokers=brokers, clients=instances, own_broker_ids=ids),
-        properties={**defaults, **given},
+        properties=live_defaults(mode, factor) | given,
         workload=[],
         faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)],
     )

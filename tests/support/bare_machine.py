@@ -6,6 +6,7 @@ Servers, Java, compilers and browsers are hidden, wherever they are installed, a
 """
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -27,7 +28,9 @@ def bare_environment(folder: Path) -> dict[str, str]:
     """Return the variables of such a machine, whose programs and cache are in this empty folder."""
     programs = folder / "bin"
     programs.mkdir()
-    (programs / "python3").symlink_to(Path(sys.executable).resolve())
+    # A virtual environment would keep the path of a link, which is gone afterwards.
+    (programs / "python3").write_text(f'#!/bin/sh\nexec {shlex.quote(str(Path(sys.executable).resolve()))} "$@"\n')
+    (programs / "python3").chmod(0o755)
     for name in _TOOLS.split():
         if path := shutil.which(name):
             (programs / name).symlink_to(path)

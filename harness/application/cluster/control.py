@@ -20,6 +20,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.histories.errors import InputError
+from fencepost.histories.store import unique_fields
 from fencepost.nemesis.schedule.lines import SYNTAX
 
 _MOST_FAULTS, _MOST_GAPS = 100, 100
@@ -109,7 +110,7 @@ def _faults_in(body: str) -> list[Any]:
     if not body.startswith(("{", "[", '"')):
         return [line.strip() for line in body.splitlines() if line.strip()]
     try:
-        data = json.loads(body)
+        data = json.loads(body, object_pairs_hook=lambda pairs: unique_fields(pairs, "the body"))
     except (RecursionError, ValueError) as error:
         raise InputError(f"the body is not valid JSON: {error!s:.100}") from None
     return data if isinstance(data, list) else [data]

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -56,7 +56,7 @@ class _Arguments:
     plugin: str | Path | Sequence[str | Path] = ()
     cluster_file: str | Path | Sequence[str | Path] = ()
     schedule: str | Path | None = None
-    kafka_code: str | Path | None = None
+    kafka_code: str | Path | Sequence[str | Path] | None = None
     kafka_baseline: str | Path | None = None
     exclude_class: str | Sequence[str] = ()
     kafka_parts: str | Sequence[str] | None = None
@@ -118,6 +118,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             workload_kind=_workload_kind(given) if "workload" in named else "",
             no_excuses=given.strict,
             repaired="as_released" in named and not given.as_released,
+            has_clients="clients" in named,
             plugins=plugins,
             kafka_code=_build(given.kafka_code),
             kafka_baseline=_build(given.kafka_baseline),
@@ -133,7 +134,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
         )
     for line in (*built.notes, *built.caveats):
         warn(f"{where}: {line}")
-    return replace(built.spec, user_rules=user_rules) if user_rules else built.spec
+    return built.spec.with_user_rules(user_rules)
 
 
 def _schedule_path(schedule: str | Path) -> Path:
@@ -233,9 +234,11 @@ def _near_test(file: object) -> object:
 
 
 def _build(name: object) -> str | None:
-    """Return a release of Kafka as it is, and the path of a build as `_near_test` does."""
+    """Return a release of Kafka as it is, and the paths of a build as `_near_test` does."""
     if name is None:
         return None
+    if isinstance(name, list | tuple):
+        return os.pathsep.join(str(_build(one)) for one in name)
     text = str(name)
     return text if not text or is_version(text) else os.path.relpath(context.found(text, Path.exists))
 

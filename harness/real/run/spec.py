@@ -27,6 +27,11 @@ def setup_name(flag: str) -> str:
     return next((name for name, own in _RENAMED.items() if own == flag), flag.removeprefix("--").replace("-", "_"))
 
 
+def setup_flag(name: str) -> str:
+    """Return the option that `RealRunSpec.setup` has under this name."""
+    return _RENAMED.get(name, f"--{name.replace('_', '-')}")
+
+
 @dataclass(frozen=True, slots=True)
 class RealRunSpec:
     """One run on real servers. It has the fields of `RunSpec` that the store and the reports use.
@@ -89,7 +94,7 @@ class RealRunSpec:
         """
         words = ["fencepost", "real", self.target]
         for name, value in self.setup.items():
-            option = _RENAMED.get(name, f"--{name.replace('_', '-')}")
+            option = setup_flag(name)
             if value is True:
                 words.append(option)
             elif isinstance(value, list):

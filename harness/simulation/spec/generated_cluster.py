@@ -165,6 +165,11 @@ def _chooses_newest(seed: int) -> bool:
     return is_needed or seed.bit_count() % 2 == 0  # no period, so it meets each sequence of faults
 
 
+def given_properties(spec: RunSpec) -> dict[str, str]:
+    """Return the brokers' settings that the user gave, with an option or in a file."""
+    return {name: value for name, value in spec.properties.items() if spec.sources.get(name, GENERATED) != GENERATED}
+
+
 def given_producer_properties(spec: RunSpec) -> dict[str, str]:
     """Return the producers' settings that the user gave. If there are any, the workload's own acks do not apply."""
     return {name: value for name, value in spec.producer_properties.items() if spec.sources.get(name) != GENERATED}

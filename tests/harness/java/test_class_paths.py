@@ -1,5 +1,6 @@
 """The class path of a built source tree, and of an old release."""
 
+import os
 from pathlib import Path
 
 import pytest
@@ -25,6 +26,30 @@ def test_a_built_source_tree_gives_its_jars_without_those_of_tests(tmp_path: Pat
     class_path = class_path_in(_with(tmp_path, *NEEDED, *(name.replace(".jar", "-test.jar") for name in NEEDED)))
     assert class_path.split(":") == [str(tmp_path / name) for name in NEEDED]
     assert (release_of(class_path), jar_of(class_path, "kafka-metadata")) == ("4.5.0-SNAPSHOT", tmp_path / NEEDED[2])
+
+
+def test_compiled_classes_come_before_the_jars_of_their_modules(tmp_path: Path) -> None:
+    copy, own = (
+        f"{place}/kafka-storage-api-4.5.0.jar" for place in ("core/build/dependant-libs", "storage/api/build/libs")
+    )
+    folders = [
+        "core/build/classes/java/main",
+        "core/build/classes/scala/main",
+        "metadata/build/classes/java/main",
+        "storage/api/build/classes/java/main",
+    ]
+    others = ["streams/build/classes/java/main/A.class", "metadata/build/classes/java/test/A.class"]
+    _with(tmp_path, *NEEDED, copy, own, *others, *(f"{folder}/A.class" for folder in folders))
+    expected = [*folders, *NEEDED[:2], own, NEEDED[2]]
+    assert class_path_in(tmp_path).split(":") == [str(tmp_path / name) for name in expected]
+
+
+@pytest.mark.parametrize("is_newer", [False, True])
+def test_the_classes_of_the_clients_count_once_they_are_newer_than_their_jar(tmp_path: Path, is_newer: bool) -> None:
+    compiled = "clients/build/classes/java/main/A.class"
+    _with(tmp_path, *NEEDED, compiled)
+    os.utime(tmp_path / (NEEDED[1] if is_newer else compiled), (1, 1))
+    assert class_path_in(tmp_path).startswith(f"{tmp_path}/clients/build/classes/java/main:") == is_newer
 
 
 @pytest.mark.parametrize(

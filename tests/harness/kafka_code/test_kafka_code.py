@@ -23,7 +23,7 @@ from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.java.programs import compile_java
-from fencepost.harness.kafka_code import jvm
+from fencepost.harness.kafka_code import builds, class_files, jvm
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.harness.kafka_code.part import Act
@@ -120,6 +120,19 @@ def test_options_that_cannot_work_get_one_line(fencepost, options, words):
     code, out, error = fencepost("run", *options.split())
     assert (code, out, error.count("\n")) == (254, "", 1)
     assert words in error
+
+
+@needs_java
+def test_of_several_folders_the_first_supplies_a_class():
+    jars("4.3.0")
+    for folder, names in (("first", "A"), ("second", "AB")):
+        (package := Path(folder, CONTROLLER)).mkdir(parents=True)
+        for name in names:
+            (package / f"{name}.class").write_text(folder)
+    found = class_files.classes_of(builds._build("first:second", "--kafka-code", "4.3.0"))
+    assert [found[f"{CONTROLLER}{name}"].entry.name for name in "AB"] == ["first", "second"]
+    with pytest.raises(InputError, match="is all of Kafka, so second would never run"):
+        builds._build("4.3.0:second", "--kafka-code", "4.3.0")
 
 
 def test_a_missing_jdk_gets_one_line(monkeypatch, tmp_path):

@@ -39,8 +39,9 @@ def read_deployment(
 ) -> "tuple[list[Schedule], Deployment]":
     """Return the schedules that the options name, and what they describe with a command and a file."""
     from fencepost.harness.application.deployment.building import describe
+    from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
 
-    schedules, arguments = _read_arguments(options)
+    schedules, arguments = _read_arguments(with_stored_cluster(options))
     typed = [str(option.name) for option in typed_parameters(vars(options).keys() - {"words"})]
     if options.words:
         typed.append("command")

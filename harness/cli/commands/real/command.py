@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.help import GroupedCommand
+from fencepost.harness.cli.commands.real.stored_setup import RealCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -80,7 +80,7 @@ class RealZooKeeperOptions(WorkloadOptions):
     zookeeper_properties: Path | None = None
 
 
-@real.command(cls=GroupedCommand, first=("duration", "faults"), short_help="Test a ZooKeeper ensemble.")
+@real.command(cls=RealCommand, first=("duration", "faults"), short_help="Test a ZooKeeper ensemble.")
 @Option("--zookeepers --nodes nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
 @shared.CLIENTS.here(default=5)
 @Option("--zookeeper-version", Text("VERSION"), "The release, from Maven Central.", "3.9.4")

@@ -26,7 +26,7 @@ from fencepost.harness.cli.commands.real.command import (
     run_and_report,
     stored_setup,
 )
-from fencepost.harness.cli.help import GroupedCommand
+from fencepost.harness.cli.commands.real.stored_setup import RealCommand
 from fencepost.harness.cli.options import (
     Option,
     declared,
@@ -80,7 +80,7 @@ _SCHEDULE = shared.SCHEDULE.here("Also the id of a known bug. A workload is simu
 _UPGRADE_STEP_US = 30_000_000
 
 
-class _KafkaCommand(GroupedCommand):
+class _KafkaCommand(RealCommand):
     """A command that also takes two earlier spellings.
 
     `--resume COMMAND` means `--unpause`, since the flag `--resume` has no value. `--scenario FLAW` means `--flaw`.
@@ -175,8 +175,9 @@ def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
         except InputError as refusal:
             if schedule.origin is not Origin.SIMULATED_RUN:
                 raise
+            schedule.require_settings(options)
             why = refusal.why if isinstance(refusal, CannotFollow) else str(refusal)
-            notes = (f"{schedule.name}: only its faults are used, without its workload and settings: {why}",)
+            notes = (f"{schedule.name}: only its faults are used, without its workload: {why}",)
     if options.bootstrap_server is None:
         make_target, duration_us = _managed(options)
         options = replace(options, duration=duration_us)

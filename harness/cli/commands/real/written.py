@@ -10,12 +10,15 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.real.run.spec import written_data
-from fencepost.harness.run_options.configuration_files import Configuration, describe_cluster, read_configuration
+from fencepost.harness.run_options.configuration_files import Configuration, describe_cluster, named, read_configuration
 from fencepost.harness.run_options.given import DEFAULT_SEED, ClusterOptions, SimulationOptions, WorkloadOptions
 from fencepost.harness.run_options.run_spec import build_spec
+from fencepost.harness.run_options.stored_run import changes_from
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.schedules import bug_reproductions
 from fencepost.harness.simulation.schedules.real_obstacles import for_real_brokers, real_obstacles
 from fencepost.harness.simulation.schedules.schedule_file import examples, is_spec
+from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, given_properties
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -81,10 +84,28 @@ class WrittenSchedule(NamedTuple):
             spec = self._own_spec()
             self._refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
             configuration = read_configuration(options, describe_cluster(options), "kraft")
-            spec = _with_options(spec, options, configuration)
+            stored, spec = spec, _with_options(spec, options, configuration)
+            remark(*changes_from(stored, spec, self.name))
         self._refuse_obstacles(spec, [*configuration.producers.not_modelled, *configuration.consumers.not_modelled])
         given = configuration.cluster.given.items
         return spec, {name: item.value for name, item in given.items() if name not in modelled_fields()}
+
+    def require_settings(self, options: ClusterOptions) -> None:
+        """Raise InputError if a run of only the faults would lose a setting that the stored run's user gave."""
+        spec = spec_from_data(self.data, str(self.path))
+        for flag, stored, typed, has_file in (
+            ("--broker-property", given_properties(spec), options.broker_property, options.has_own_cluster),
+            ("--topic-config", spec.topic_config, options.topic_config, False),
+            (
+                "--producer-property",
+                given_producer_properties(spec),
+                options.producer_property,
+                options.producer_properties,
+            ),
+        ):
+            names = {item.name for item in named(flag, typed)}
+            if not has_file and (lost := [f"{flag} {name}={stored[name]}" for name in stored if name not in names]):
+                raise InputError(f"{self.name}: real brokers take only its faults, so add {' '.join(lost)}")
 
     def on_release(self, spec: RunSpec, release: str) -> RunSpec:
         """Return the spec that real brokers of this release follow. Raises InputError."""

@@ -29,6 +29,7 @@ from fencepost.harness.application.virtual.stored_command import StoredCommand, 
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
 from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_report
+from fencepost.harness.cli.single_option import STORED_COMMAND
 from fencepost.harness.results.runs import replay as replays
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.terminal import output, replay_output
@@ -135,6 +136,7 @@ def _with_plan(command: StoredCommand, use: Callable[[ApplicationPlan, VirtualTi
         raise InputError(f"the stored command is `fencepost {name:.40}`, which runs no application")
     place = "" if command.directory == os.getcwd() else f" in {command.directory}"
     remark(f"running seed {command.run.seed} again{place}: {_line(command)}")
+    root.meta[STORED_COMMAND] = True
     with contextlib.chdir(command.directory), stored.make_context(name, arguments, root, obj=take) as context:
         return int(stored.invoke(context))
 

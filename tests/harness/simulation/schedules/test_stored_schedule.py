@@ -12,7 +12,6 @@ from fencepost.harness.cli.commands.runs.run import run
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.spec import GENERATED_DURATION_US
 
 
@@ -63,37 +62,12 @@ def test_a_fault_that_is_taken_out_changes_nothing_else(tmp_path: Path) -> None:
     assert spec_of("--schedule", saved(tmp_path / "faults.json", fewer["faults"]), "--seed", 0) == fewer
 
 
-@pytest.mark.parametrize(
-    ("whole", "options", "said"),
-    [
-        (True, ("--brokers", 6), "another cluster"),
-        (True, ("--duration", "20s"), "--duration differs"),
-        (False, ("--seed", 2), "generates other faults"),
-    ],
-)
-def test_another_run_is_announced(
-    whole: bool, options: tuple[Any, ...], said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_faults_of_another_seed_are_announced(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     stored = spec_of("--seed", 0)
-    other = spec_of("--schedule", saved(tmp_path / "stored.json", stored if whole else stored["faults"]), *options)
+    other = spec_of("--schedule", saved(tmp_path / "stored.json", stored["faults"]), "--seed", 2)
     assert other["faults"] == stored["faults"]
     assert other["workload"] != stored["workload"]
-    assert said in capsys.readouterr().err
-
-
-def test_a_consumer_property_changes_a_stored_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    stored = spec_of("--seed", 7008, "--workload", "transactions")
-    stored["consumer_properties"] = {"session.timeout.ms": "20000"}
-    stored["sources"]["session.timeout.ms"] = GENERATED
-    path = saved(tmp_path / "spec.json", stored)
-    other = spec_of("--schedule", path, "--consumer-property", "group.protocol=consumer")
-    assert other["consumer_properties"] == {"group.protocol": "consumer"}
-    assert [other[name] for name in ("faults", "shape", "properties")] == [
-        stored[name] for name in ("faults", "shape", "properties")
-    ]
-    assert "--consumer-property differs" in capsys.readouterr().err
-    assert spec_of("--schedule", path, "--transaction-version", 1)["workload"] == stored["workload"]
-    assert "--transaction-version differs" in capsys.readouterr().err
+    assert "generates other faults" in capsys.readouterr().err
 
 
 @pytest.mark.soak

@@ -1,0 +1,69 @@
+"""Gives `exec` and `client` the cluster of the stored run that `--schedule` names, except for what the user gives."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import TypeVar
+
+from fencepost.harness.cli.commands.application.options import ApplicationOptions
+from fencepost.harness.run_options.configuration_files import named
+from fencepost.harness.run_options.given import NO_BUG
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.simulation.schedules.schedule_file import is_spec
+from fencepost.harness.simulation.spec.generated_cluster import given_properties
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.wire.spec import live_defaults
+from fencepost.histories.errors import InputError
+from fencepost.histories.store import SPEC, read_json
+from fencepost.model.configuration.known import KAFKA_VERSION
+from fencepost.model.configuration.shape import Shape
+
+_Own = TypeVar("_Own", bound=ApplicationOptions)
+
+
+def with_stored_cluster(options: _Own) -> _Own:
+    """Return the options with the stored run's nodes, release, bugs and settings. Raises InputError."""
+    for text in options.schedule:
+        file = Path(text, SPEC) if Path(text).is_dir() else Path(text)
+        if file.is_file() and is_spec(data := read_json(file)) and "target" not in data:
+            merged = _merged(options, spec_from_data({**data, "faults": []}, str(file)), text)
+            if len(options.schedule) == 1:
+                return merged
+            if any(getattr(merged, name) != getattr(options, name) for name in ("bugs", "broker_property", "brokers")):
+                raise InputError(f"--schedule {text}: this stored run has a cluster of its own; give it alone")
+    return options
+
+
+def _merged(options: _Own, stored: RunSpec, source: str) -> _Own:
+    shape, usual = stored.shape, Shape()
+    parts = {name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")}
+    parts = {name: value for name, value in parts.items() if value != getattr(usual, name)}
+    settings = _own_settings(stored)
+    if options.has_own_cluster:  # the files describe all of it
+        changes, parts, settings = [*parts, *(f"{name}={value}" for name, value in settings.items())], {}, {}
+    else:
+        typed = {item.name: item.value for item in named("--broker-property", options.broker_property)}
+        changes = [f"{name}={value}" for name, value in settings.items() if typed.get(name, value) != value]
+        settings = {name: value for name, value in settings.items() if name not in typed}
+    if stored.bugs:
+        parts["bugs"] = stored.bugs
+    if not stored.excuses:
+        parts["no_excuses"] = True
+    if stored.release and not (options.real_kafka or options.has_own_cluster) and options.mode in (None, stored.mode):
+        parts["kafka_version"] = f"{stored.release.name}.{stored.kafka_patch}".removesuffix(".0")
+    given = {name: value for name in parts if (value := getattr(options, name))}
+    changes += [f"{name.replace('_', ' ')} {parts[name]}" for name in given if given[name] != parts[name]]
+    if changes:
+        remark(f"{source}: changed from the stored run, which had {', '.join(changes)}")
+    values = parts | given | {"broker_property": (*map("=".join, settings.items()), *options.broker_property)}
+    return replace(options, **values | ({"bugs": ()} if options.bugs == (NO_BUG,) else {}))
+
+
+def _own_settings(stored: RunSpec) -> dict[str, str]:
+    """Return the brokers' settings that the run's user has given."""
+    if stored.workload != []:  # with simulated clients
+        return given_properties(stored)
+    usual = live_defaults(stored.mode, min(3, stored.shape.brokers)) | {
+        KAFKA_VERSION: stored.properties.get(KAFKA_VERSION)
+    }
+    return {name: value for name, value in stored.properties.items() if usual.get(name) != value}
