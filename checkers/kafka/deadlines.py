@@ -283,6 +283,15 @@ class RecoveryChecker(BaseChecker):
         self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details)
 
 
+def metadata_spread_us(header: Header) -> int:
+    """Return the time within which a committed change reaches all healthy nodes.
+
+    A waiting fetch is answered with the high watermark from its arrival, so a broker may need two (before KIP-1166).
+    """
+    fetch_us = header.timing.get("raft_max_fetch_wait_us", 0) if header.controllers else 0
+    return max(300_000, 2 * fetch_us + 200_000)
+
+
 def has_known_timing(header: Header) -> bool:
     """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
     settings = {**header.properties, **header.zookeeper_properties}

@@ -20,7 +20,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
-from fencepost.checkers.kafka.deadlines import has_known_timing
+from fencepost.checkers.kafka.deadlines import has_known_timing, metadata_spread_us
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
@@ -33,9 +33,6 @@ from fencepost.histories.text.durations import seconds
 CONSULTED = Rule(
     "AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11", layer=Layer.CLIENTS
 )
-
-#: The time in which an ACL reaches every broker, if there is no fault.
-_SPREAD_US = 300_000
 
 #: principal, operation, permission
 _Acl = tuple[str, str, str]
@@ -174,7 +171,7 @@ class ConsultedAcls(BaseChecker):
         """Whether every broker that can have served the request had the ACL when it began."""
         header = self.header
         timeline = self.state.timeline
-        spread_us = created.event.time_us + _SPREAD_US
+        spread_us = created.event.time_us + metadata_spread_us(header)
         if spread_us <= min(self._first_fault_us, request.time_us):
             return True
         brokers = sorted({*header.brokers, *(state.node for state in timeline.all(ev.BrokerState))})

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.deadlines import has_known_timing
+from fencepost.checkers.kafka.deadlines import has_known_timing, metadata_spread_us
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata
@@ -16,8 +16,6 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.tiered_storage import STORE_ID
 
-#: A committed change reaches all healthy nodes within this time.
-_SPREAD_US = 300_000
 #: What a fault has delayed is caught up within this multiple of its length, unless a process has ended.
 _AFTERMATH_FACTOR = 10
 #: A client asks any broker for metadata, so each of them can cause these errors.
@@ -126,7 +124,7 @@ class FailedRequest:
         return self._settled_before(min(self.invocation.time_us, self._first_disturbance_us))
 
     def _settled_before(self, time_us: int) -> int:
-        return time_us - _SPREAD_US if has_known_timing(self.header) else -1
+        return time_us - metadata_spread_us(self.header) if has_known_timing(self.header) else -1
 
     # --- health -------------------------------------------------------------------------------------------------------
 
@@ -150,7 +148,7 @@ class FailedRequest:
         recovery_us = sum(self.header.recovery_us.get(part, 0) for part in ("connections", "quorum", "brokers"))
         if not any(stop.node in self.nodes for stop in timeline.all(ev.NodeStopped)):
             recovery_us = min(recovery_us, _AFTERMATH_FACTOR * max(0, ended_us - self._first_disturbance_us))
-        return max(ended_us + recovery_us, self._serving_since_us()) + _SPREAD_US
+        return max(ended_us + recovery_us, self._serving_since_us()) + metadata_spread_us(self.header)
 
     def _serving_since_us(self) -> int:
         """Return since when the controller and the needed brokers have had their roles."""
