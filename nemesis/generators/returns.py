@@ -5,6 +5,7 @@ from dataclasses import replace
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.generator import Context
+from fencepost.nemesis.generators.release import Release
 from fencepost.nemesis.generators.steps.choices import (
     MILLISECOND_US,
     SILENCE,
@@ -83,18 +84,23 @@ def moves_during_outage(context: Context) -> list[Fault]:
 
 
 def outlived_request(context: Context) -> list[Fault]:
-    """Hold a request during two handovers, so that its sender or receiver may have its old role in a new epoch."""
-    rng, group = context.rng, context.group
+    """Hold a request during one or two handovers, or until the successor has served another one."""
+    rng, group, release = context.rng, context.group, Release.drawn(context.rng)
     sent = at(context, SENT + rng.choice(group.commands or requests_of(context)))
     faults = [hold_at(context, sent, context.timing.end_us - context.at_us)]
-    for delay_us in (MILLISECOND_US, context.timeout_us):
+    for delay_us in (MILLISECOND_US, context.timeout_us)[: 1 + (release is Release.SECOND_HANDOVER)]:
         later = context.after(*faults)
         trigger = at(later, FAULT_BEGAN, delay_us=delay_us)
         if group.has_operator:
             faults += hand_over_at(later, trigger)
         else:
             faults.append(fault_of(later, "shutdown", trigger, group.leader, brief_us(later)))
-    settled = at(context.after(*faults), FAULT_BEGAN, delay_us=rng.between(context.timeout_us // 4, context.timeout_us))
+    later = context.after(*faults)
+    settled = at(later, FAULT_BEGAN, delay_us=rng.between(context.timeout_us // 4, context.timeout_us))
+    if release is Release.FINISHED_WORK:
+        # The tiny pause only marks the time from which the successor's work counts.
+        faults.append(Fault("pause", 100, None, settled, dict(group.leader), name=later.next_name))
+        settled = at(context.after(*faults), group.takeover[-1], delay_us=brief_us(later))
     return [replace(faults[0], until=settled), *faults[1:]]
 
 

@@ -1,8 +1,9 @@
 """Themes: what every short campaign must contain, whatever its seeds draw.
 
 Random faults seldom let a request outlive its epoch. So some seeds begin with a *theme* in their still healthy cluster:
-a request is held, its sender or receiver is replaced, and the request is released. Their random faults follow that.
-The themes rotate by the seed's number, so any `PERIOD` consecutive seeds have each.
+a request is held, its sender or receiver is replaced, and the request is released, often at a drawn point (`release`).
+Their random faults follow that. The themes rotate by the seed's number, so any `PERIOD` consecutive seeds have
+each.
 """
 
 from enum import Enum

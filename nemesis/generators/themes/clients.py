@@ -1,11 +1,13 @@
 """The themes of clients. They have groups and a transactional id of their own, and leave client 0 to its work."""
 
+from functools import partial
+
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.transaction_steps import Flush, Send
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault, Trigger
-from fencepost.nemesis.generators.themes.opening import Opening, after, node
+from fencepost.nemesis.generators.themes.opening import UNTIL_ENDED_US, Opening, after, node
 from fencepost.nemesis.sequences.kraft import HERE, hit_by
 
 #: So many clients are needed.
@@ -20,6 +22,12 @@ def _hold_commit(opening: Opening, client: int, member: Op, duration_us: int) ->
     held = opening.hold("OffsetCommitRequest", duration_us, node(FIRST_CLIENT_ID + client))
     opening.perform(client, member | Op("commit-offsets"))
     return held
+
+
+def _perform(opening: Opening, client: int, *operations: Op) -> None:
+    for operation in operations:
+        opening.perform(client, operation)
+    opening.wait(2)
 
 
 def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
@@ -43,10 +51,14 @@ def deposed_consumer(opening: Opening, has_member_epochs: bool) -> None:
     held = _hold_commit(opening, 1, expiring, timing.client_session_us + 2 * beat_us)
     # Its heartbeats would keep the member in its group.
     opening.inject(Fault("pause", timing.client_session_us + beat_us, target=hit_by(held)), after(held))
-    _hold_commit(opening, 2, static, 2 * beat_us)
+    replaced = _hold_commit(opening, 2, static, UNTIL_ENDED_US)
     if has_member_epochs:
         opening.hold("OffsetCommitRequest", late_us, node(FIRST_CLIENT_ID + 4))
-    for _ in range(3):
+    for turn in range(3):
+        if turn == 1:
+            again, commit = static | Op(restart="crash"), static | Op("commit-offsets")
+            opening.outlast(partial(_perform, opening, 3, again), partial(_perform, opening, 3, static, commit))
+            opening.end(replaced)
         # A member that has got its partitions late has read nothing yet, and would have nothing to commit.
         for client, member in ((3, static), *[(4, modern)] * has_member_epochs):
             opening.perform(client, member)
@@ -75,11 +87,16 @@ def fenced_producer(opening: Opening) -> None:
     opening.perform(1, start)
     opening.wait(3)
     for client, successor, message in ((1, 2, "ProduceRequest"), (2, 3, "EndTxnRequest")):
-        opening.hold(message, 3 * beat_us, node(FIRST_CLIENT_ID + client))
+        held = opening.hold(message, UNTIL_ENDED_US, node(FIRST_CLIENT_ID + client))
         opening.perform(client, transaction)
         opening.wait()
         opening.perform(successor, start)
-        opening.wait(3)
+        opening.wait(2)
+        opening.outlast(
+            partial(_perform, opening, successor, start), partial(_perform, opening, successor, transaction)
+        )
+        opening.end(held)
+        opening.wait()
     pause_us = opening.timing.session_timeout_us + 8 * beat_us
     markers = Fault("hold", pause_us + 2 * beat_us, target=HERE, others="brokers", direction="out")
     held = opening.inject(markers, Trigger("sent:WriteTxnMarkersRequest"))

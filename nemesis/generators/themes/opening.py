@@ -1,6 +1,6 @@
 """Collects the faults and operations of a theme, in the order of their times."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import replace
 
@@ -9,6 +9,7 @@ from fencepost.nemesis.core.events import FAULT_BEGAN, SENT
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.generators.release import Release
 from fencepost.nemesis.sequences.kraft import HERE, Target
 
 #: The duration of a fault that gets its real one from `Opening.end`.
@@ -44,7 +45,7 @@ class Opening:
         return name
 
     def end(self, *names: str) -> None:
-        """Let the faults with these names, which began at fixed times, last until now."""
+        """Let the faults with these names last until now. One that waits for a point ends as much later as it began."""
         for place, fault in enumerate(self.faults):
             if fault.name in names:
                 self.faults[place] = replace(fault, duration_us=self.now_us - fault.begin_us)
@@ -70,6 +71,14 @@ class Opening:
         """Hold the next message of this type, and return the name of that fault."""
         sent = Trigger(SENT + message, on=sender, peers=None if receiver is None else (receiver,))
         return self.inject(Fault("hold-message", duration_us, target=HERE, until=until), sent)
+
+    def outlast(self, hand_over: Callable[[], None], work: Callable[[], None]) -> None:
+        """After a first handover, go on to a drawn point of release: at once, after another one, or after some work."""
+        match Release.drawn(self.rng):
+            case Release.SECOND_HANDOVER:
+                hand_over()
+            case Release.FINISHED_WORK:
+                work()
 
     def perform(self, client: int, operation: Op) -> None:
         self.now_us += 1

@@ -1,12 +1,14 @@
 """The themes of servers. Each makes every type of request stale that carries its epoch, and causes that request itself.
 
-A receiver drops a request once it has read a newer connection of the same sender. So a held request is released as soon
-as its epoch has ended, and a deposed controller must not be elected again.
+A receiver drops a request once it has read a newer connection of the same sender. So the sender of a held request must
+not connect again before its release, and a deposed controller must not be elected again.
 """
+
+from functools import partial
 
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.steps.choices import MILLISECOND_US
-from fencepost.nemesis.generators.themes.opening import Opening, after, node
+from fencepost.nemesis.generators.themes.opening import UNTIL_ENDED_US, Opening, after, node
 from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, hit_by, leader_of
 
 #: No client uses this topic, so a theme knows its replicas.
@@ -25,10 +27,14 @@ def deposed_controller(opening: Opening) -> None:
 
 def _deposed_in_zookeeper(opening: Opening) -> None:
     beat_us, session_us = opening.beat_us, opening.timing.session_timeout_us
-    for message, work in (("LeaderAndIsrRequest", _CREATE), ("StopReplicaRequest", _DELETE)):
-        held = opening.hold(message, 2 * beat_us, ACTIVE)
+    reorder = Fault("reassign-partition", partition=_PARTITION, replicas=opening.brokers[:3])
+    for message, work, later_work in (
+        ("LeaderAndIsrRequest", _CREATE, reorder),
+        ("StopReplicaRequest", _DELETE, _CREATE),
+    ):
+        held = opening.hold(message, UNTIL_ENDED_US, ACTIVE)
         opening.inject(work)
-        _replace_controller(opening, held)
+        _replace_controller(opening, held, later_work)
     # An ISR change is written at once. The write arrives before the successor has touched its znode.
     opening.inject(_CREATE)
     for _ in range(2):
@@ -54,10 +60,21 @@ def _deposed_in_zookeeper(opening: Opening) -> None:
     opening.wait(2, pause_us)
 
 
-def _replace_controller(opening: Opening, held: str) -> None:
-    opening.inject(Fault("pause", opening.beat_us, target=hit_by(held)), after(held))
+def _replace_controller(opening: Opening, held: str, work: Fault) -> None:
+    """Replace the sender of a held request. It is paused during each election, so that it cannot win."""
+    pause = Fault("pause", opening.beat_us, target=hit_by(held))
+    opening.inject(pause, after(held))
     opening.inject(Fault("delete-controller"), after(held))
-    opening.wait(3)
+    opening.wait(2)
+    opening.outlast(partial(_inject, opening, pause, Fault("delete-controller")), partial(_inject, opening, work))
+    opening.end(held)
+    opening.wait()
+
+
+def _inject(opening: Opening, *faults: Fault) -> None:
+    for fault in faults:
+        opening.inject(fault)
+    opening.wait(2)
 
 
 def _deposed_in_quorum(opening: Opening) -> None:
@@ -94,13 +111,20 @@ def _assign(opening: Opening, *replicas: int) -> None:
     opening.wait()
 
 
-def _hold_proposal(opening: Opening, duration_us: int, until: Trigger | None = None) -> None:
-    """Let the first broker propose the third for the ISR, and hold that request."""
+def _change_isr(opening: Opening, *replicas: int) -> None:
+    """Remove the last replica and add it again, so that the leader proposes an ISR."""
+    for kept in (replicas[:-1], replicas):
+        _inject(opening, Fault("reassign-partition", partition=_PARTITION, replicas=list(kept)))
+
+
+def _hold_proposal(opening: Opening, duration_us: int, until: Trigger | None = None) -> str:
+    """Let the first broker propose the third for the ISR, and hold that request. Return the name of that fault."""
     leader, follower, added = opening.brokers[:3]
     _assign(opening, leader, follower)
-    opening.hold("AlterPartitionRequest", duration_us, node(leader), until=until)
+    held = opening.hold("AlterPartitionRequest", duration_us, node(leader), until=until)
     opening.inject(Fault("reassign-partition", partition=_PARTITION, replicas=[leader, follower, added]))
     opening.wait(2)
+    return held
 
 
 def deposed_leader(opening: Opening) -> None:
@@ -108,10 +132,16 @@ def deposed_leader(opening: Opening) -> None:
     (leader, follower, added), timing = opening.brokers[:3], opening.timing
     opening.inject(_CREATE)
     # In KRaft, another order of the followers ends only the partition epoch.
-    for replicas in ((leader, added, follower), (follower, leader, added)):
-        _hold_proposal(opening, 5 * opening.beat_us)
-        _assign(opening, *replicas)
-        opening.wait(2)
+    _hold_proposal(opening, 5 * opening.beat_us)
+    _assign(opening, leader, added, follower)
+    opening.wait(2)
+    held = _hold_proposal(opening, UNTIL_ENDED_US)
+    _assign(opening, follower, leader, added)
+    opening.outlast(
+        partial(_assign, opening, leader, follower, added), partial(_change_isr, opening, follower, leader, added)
+    )
+    opening.end(held)
+    opening.wait(2)
     # The proposed follower is shutting down when the proposal arrives.
     _hold_proposal(opening, 5 * opening.beat_us)
     opening.inject(Fault("shutdown", 5 * opening.beat_us, target=node(added)))

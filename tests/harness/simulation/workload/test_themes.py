@@ -15,6 +15,7 @@ from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_controller.isr_events import IsrEvents
+from fencepost.nemesis.generators.release import Release
 from fencepost.nemesis.generators.themes import PERIOD, THEME_KINDS, Theme, theme_of
 
 _COMMITS = "offsets.is_fenced_instance offsets.is_illegal_generation"
@@ -180,3 +181,20 @@ def test_a_theme_does_without_excluded_kinds():
     spec = Execution(themed(Theme.CONTROLLER, "zk", draw_from="all,-hold-message")).spec
     check_spec(spec, "the seed")
     assert "hold-message" not in {fault.kind for fault in spec.schedule}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", Release)
+@pytest.mark.parametrize(
+    ("mode", "theme"),
+    [("zk", Theme.CONTROLLER), ("kraft", Theme.LEADER), ("zk", Theme.PRODUCER), ("zk", Theme.CONSUMER)],
+)
+def test_a_theme_reaches_its_fencing_checks_at_each_point_of_release(mode, theme, release, monkeypatch):
+    monkeypatch.setattr(Release, "drawn", lambda _: release)
+    test_a_theme_alone_reaches_its_fencing_checks(mode, theme)
+
+
+def test_seeds_hold_a_request_for_different_times():
+    schedules = [Execution(themed(Theme.LEADER, turn=turn)).spec.schedule for turn in range(8)]
+    holds = [[one for one in faults if is_of_theme(one) and one.kind == "hold-message"][1] for faults in schedules]
+    assert len({hold.duration_us for hold in holds}) == len(Release)
