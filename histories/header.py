@@ -214,6 +214,8 @@ class Header(_TypedObject):
     service_operations: Mapping[str, int] = _NOTHING
     #: Every produce may fail.
     optional_writes: bool = False
+    #: The partitions to which a generated workload keeps writing. A hand-written one has none.
+    loaded_partitions: Sequence[str] = ()
 
     # The faults.
     scheduled_faults: int = 0

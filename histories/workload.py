@@ -13,7 +13,12 @@ from inspect import get_annotations
 from types import MappingProxyType
 from typing import Any, ClassVar, Self, dataclass_transform
 
-from fencepost.histories.transaction_steps import TransactionStep, step_from_data, step_to_data
+from fencepost.histories.transaction_steps import LoseGroup, Poll, TransactionStep, step_from_data, step_to_data
+
+_OF_CONSUMERS = frozenset(
+    {"poll", "subscribe", "unsubscribe", "fetch-offsets", "final-offsets"}
+    | {"share-poll", "share-acknowledge", "share-close"}
+)
 
 
 @dataclass_transform(frozen_default=True)
@@ -65,6 +70,7 @@ class Op(_GivenFields):
     _: KW_ONLY
     at_us: int = 0
     client: int = 0
+    queue: str = ""
     quiet: str | None = None
     pause_us: int | None = None
     asked: bool | None = None
@@ -160,6 +166,13 @@ class Op(_GivenFields):
     def has_member_settings(self) -> bool:
         """Whether the operation's consumer has a protocol, an assignor or enable.auto.commit of its own."""
         return bool(self.protocol or self.assignor) or self.auto_commit is not None
+
+    @property
+    def uses_consumer(self) -> bool:
+        """Whether one of the client's consumers runs the operation, or a part of it."""
+        if self.f == "txn":
+            return bool(self.output) or any(isinstance(step, Poll | LoseGroup) for step in self.steps)
+        return self.f in _OF_CONSUMERS or (self.f == "commit-offsets" and not self.offsets)
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> "Op":

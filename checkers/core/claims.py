@@ -140,6 +140,8 @@ class Count(StrEnum):
     #: The events that could have broken the claim, such as controller failovers for `single-controller`.
     CHALLENGES = "challenges"
     ELECTIONS = "elections"
+    #: The leaders that a written fault has deposed, and that no write reached before they learned of it.
+    UNREACHED_LEADERS = "unreached_leaders"
     #: How often another node took over as the active controller, and how often a server started again.
     FAILOVERS = "failovers"
     RESTARTS = "restarts"
@@ -298,7 +300,7 @@ class Claim:
             return Outcome.LOST_BY_DESIGN
         has_no_data = self.kind in OF_COMMITTED_DATA and self.counts[Count.ACKNOWLEDGED] == self.counts[Count.NOT_READ]
         is_untried = self.status == Status.WAIVED or has_no_data or self.counts.get(Count.CHALLENGES) == 0
-        return Outcome.NOT_TRIED if is_untried else Outcome.HELD
+        return Outcome.NOT_TRIED if is_untried or self.counts[Count.UNREACHED_LEADERS] else Outcome.HELD
 
     def checks(self, rule: str) -> Checks:
         """Return the checks of a rule, to add to them."""

@@ -52,14 +52,16 @@ class Read(KafkaOperation):
 class Produce(KeyedOperation, f="produce", key="partition"):
     """Sends records.
 
-    `retries` is true if the producer retries without idempotence. `ok` adds `base_offset` and `leader_epoch`. If the
-    records went in several batches, it also adds `offsets` and `leader_epochs`, with one item for each record.
+    `retries` is true if the producer retries without idempotence. `sender` numbers the producers of a client whose
+    writes overlap. `ok` adds `base_offset` and `leader_epoch`. If the records went in several batches, it also adds
+    `offsets` and `leader_epochs`, with one item for each record.
     """
 
     records: Sequence[str]
     acks: int
     idempotent: bool = False
     retries: bool = False
+    sender: int = 0
     unanswered: int = 0
     base_offset: int | None = None
     offsets: Sequence[int] | None = None
@@ -77,7 +79,8 @@ class Poll(Read, f="poll"):
     """Polls a consumer for records.
 
     `ok` adds the `records` of each partition, the name of the `consumer`, and its assigned `partitions`. `unreached`
-    lists the partitions whose leader was unknown or did not answer. Only real clients set `instance`.
+    lists the partitions whose leader was unknown or did not answer. `advanced` has the new position in each partition
+    where the poll has moved on without a record, such as over markers. Only real clients set `instance`.
     """
 
     group: str | None = None
@@ -86,6 +89,7 @@ class Poll(Read, f="poll"):
     consumer: str | None = None
     partitions: Sequence[str] | None = None
     unreached: Sequence[str] = ()
+    advanced: Mapping[str, int] = EMPTY
     busy_us: int = 0
 
 

@@ -1,7 +1,12 @@
 """A client with its producers, consumers and admin client, and the table of the operations that they run.
 
-A client has two consumers, so it can be in two groups. Operations with `second_consumer` use the second one.
+A client has two consumers, so it can be in two groups. Operations with `second_consumer` use the second one. Each
+queue has its own transactional producers. A write uses the first producer that has no open write, so a client has more
+than one only while writes overlap.
 """
+
+from collections import defaultdict
+from functools import partial
 
 from fencepost.model.client.administrator import Administrator
 from fencepost.model.client.client_process import ClientProcess
@@ -11,6 +16,7 @@ from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.producer import Producer
+from fencepost.model.client.queues import MAIN
 from fencepost.model.client.share_consumer import ShareConsumer
 from fencepost.model.client.transactions.application import TransactionalApplication
 from fencepost.model.client.transactions.producer import TransactionalProducer
@@ -23,16 +29,17 @@ class ClientNode(ClientProcess):
         """Start with new producers and consumers, at the first operation that has not been invoked."""
         super().on_start()
         self.producer = Producer(self)
+        self._producers = [self.producer]
         self.consumer = self.make_consumer()
         self._second_consumer = self.make_consumer()
         self._group_administrator = groups = GroupAdministrator(self)
-        self._transactions = TransactionalApplication(
-            self, self.consumer, self.transactional_producer, self.make_consumer
+        self._transactions = defaultdict[str, TransactionalApplication](
+            partial(TransactionalApplication, self, self.consumer, self.transactional_producer, self.make_consumer)
         )
         administrator, reader = Administrator(self), LogReader(self)
         share = ShareConsumer(self)
         self._runners = {
-            "produce": self.producer.produce,
+            "produce": self._produce,
             "poll": self._poll,
             "subscribe": self._subscribe,
             "unsubscribe": self._unsubscribe,
@@ -50,11 +57,11 @@ class ClientNode(ClientProcess):
             "share-acknowledge": share.acknowledge,
             "share-close": share.close,
             "alter-share-offsets": share.alter_offsets,
-            "txn": self._transactions.run,
-            "init-transactions": self._transactions.init_transactions,
+            "txn": self._run_transaction,
+            "init-transactions": self._init_transactions,
             **dict.fromkeys(administrator.OPERATIONS, administrator.run),
         }
-        self._schedule_next()
+        self._start_queues()
 
     def make_consumer(self) -> Consumer:
         return self.composer(Consumer)(self)
@@ -71,22 +78,37 @@ class ClientNode(ClientProcess):
 
     def abandon(self, operation: Operation, error: str) -> None:
         if operation.f in ("txn", "init-transactions"):
-            self._transactions.abandon(operation, error)
+            self._transactions[operation.data.queue].abandon(operation, error)
         else:
             super().abandon(operation, error)
 
     def _retire(self, operation: Operation) -> None:
         super()._retire(operation)
         if operation.f == "produce" and operation.data.idempotent:
-            self.producer.bump_epoch()
+            next(one for one in self._producers if one.last is operation).bump_epoch()
         elif operation.f in ("commit-offsets", "subscribe") and not operation.data.offsets:
             self._consumer_of(operation).forget()
+
+    # --- the producers --------------------------------------------------------------------------------------------
+
+    def _produce(self, operation: Operation) -> None:
+        producer = next((one for one in self._producers if one.last is None or not one.last.is_open), None)
+        if producer is None:
+            producer = Producer(self, len(self._producers))
+            self._producers.append(producer)
+        producer.produce(operation)
+
+    def _run_transaction(self, operation: Operation) -> None:
+        self._transactions[operation.data.queue].run(operation)
+
+    def _init_transactions(self, operation: Operation) -> None:
+        self._transactions[operation.data.queue].init_transactions(operation)
 
     # --- the consumers --------------------------------------------------------------------------------------------
 
     def listening_members(self) -> list[ListeningMember]:
         """Return the subscribed consumers that record their partitions."""
-        consumers = (self.consumer, self._second_consumer, self._transactions.worker) if self.running else ()
+        consumers = (self.consumer, self._second_consumer, self._transactions[MAIN].worker) if self.running else ()
         return [
             one.member
             for one in consumers

@@ -1,9 +1,10 @@
-"""A client process: it runs a list of operations one at a time and records them in the history.
+"""A client process: it runs the operations of each queue one at a time, and records them in the history.
 
-Each operation of the workload is invoked at its time, or when the previous one is done. It completes within a bounded
-time as `ok`, `fail` or `info` (indeterminate). After an `info` the client takes a new process id, and drops the state
-that is in doubt: the producer epoch or the group membership. The open operation of a killed client ends like one that
-timed out. A paused client resumes with stale state: the zombie consumer.
+Each operation is invoked at its time, or when the previous one of its queue is done. A service test also waits for the
+earlier operations of the other queues. An operation completes within a bounded time as `ok`, `fail` or `info`
+(indeterminate). After an `info` the client takes a new process id, and drops the state that is in doubt: the producer
+epoch or the group membership. The open operations of a killed client end like those that timed out. A paused client
+resumes with stale state: the zombie consumer.
 
 An operation with `repeat_until_us` is invoked again if it is abandoned before that time.
 """
@@ -19,13 +20,14 @@ from fencepost.histories.workload import Op
 from fencepost.model.client.classification import FINAL_READS, JOIN, READS, is_definite, outcome, outcome_without_answer
 from fencepost.model.client.connections import Connections
 from fencepost.model.client.metadata import Metadata
-from fencepost.model.client.operation import BackgroundOperations, Operation
+from fencepost.model.client.operation import BackgroundOperations, Operation, ProcessIds
+from fencepost.model.client.queues import MAIN, Queue, by_queue, in_order
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import MetadataRequest, MetadataResponse
@@ -41,20 +43,21 @@ class ClientProcess(Node):
     """The operations and connections of one client. `ClientNode` adds the producers and consumers that run them.
 
     index: the client's number, and its first process id.
-    clients: the number of clients. After an `info`, the process id grows by this number.
+    clients: the number of clients, and so the step between the process ids of one.
+    process: the process id of the main queue.
     principal, administrator: the principals for reads and writes, and for admin requests.
     producer_config: the settings of its producer.
     composer: adds the run's known bugs to its components.
     controller_addresses: the address in the properties file of each controller that was moved.
     transactional_producers, consumers_made: how many of these it has made.
     begun: how many operations of each kind it has invoked.
-    busy_until_us: the application starts no operation before this time.
+    busy_until_us: the main queue starts no operation before this time.
     has_finished: only the last reads of the run are left, so its consumers no longer commit at intervals, and
         repeat no commit before a revocation.
     """
 
     # With those of `Node` there are too many attributes for Python's compact instance dictionaries.
-    __slots__ = ("__dict__", "_next", "_open", "_operations", "config", "connections", "coordinators", "metadata")
+    __slots__ = ("__dict__", "_main", "_queues", "config", "connections", "coordinators", "metadata")
 
     def __init__(
         self,
@@ -84,78 +87,96 @@ class ClientProcess(Node):
         self.composer = Composer()
         self.controller_addresses: dict[int, str] = {}
         self._recorder = recorder
-        self._clients = clients
-        self._operations: Sequence[Op] = ()
-        self._next = 0
-        self._open: Operation | None = None
-        self._alarm: Timer | None = None
+        self._ids = ProcessIds(index, clients)
+        self._main = Queue()
+        self._queues = {MAIN: self._main}
+        #: A service test is due, and waits for the other queues.
+        self._is_test_waiting = False
         self._produced = 0
         self.transactional_producers = self.consumers_made = 0
-        self.background = BackgroundOperations(self, recorder, index, clients)
+        self.background = BackgroundOperations(self, recorder, self._ids)
         self._runners: dict[str, Callable[[Operation], None]] = {}
         self._when_polling: list[Callable[[], None]] = []
 
+    def _queue(self, name: str) -> Queue:
+        if name not in self._queues:
+            self._queues[name] = Queue()
+        return self._queues[name]
+
     def load(self, operations: Sequence[Op]) -> None:
         """Set the operations to run, sorted by time."""
-        self._operations = operations
+        for name, own in by_queue(operations).items():
+            self._queue(name).operations = own
 
     def do(self, operation: Op) -> None:
-        """Append an operation. It starts now if the client is idle."""
-        idle = self.idle
-        self._operations = [*self._operations, operation]
-        if idle and self.running:
-            self._schedule_next()
+        """Append an operation. It starts now if its queue is idle."""
+        queue = self._queue(operation.queue)
+        is_idle = queue.open is None and queue.upcoming is None
+        queue.operations = [*queue.operations, operation]
+        if is_idle and self.running:
+            self._schedule_next(queue)
 
     def insert(self, operation: Op) -> None:
-        """Add a future operation, with the same effect as if `load` had had it. A later one must be left."""
-        index = bisect_right(self._operations, operation.at_us, lo=self._next, key=attrgetter("at_us"))
-        self._operations = [*self._operations[:index], operation, *self._operations[index:]]
-        if index == self._next and self._open is None and self._alarm is not None:
-            self.move_timer(self._alarm, max(operation.at_us, self.busy_until_us))
+        """Add a future operation, with the same effect as if `load` had had it."""
+        queue = self._queue(operation.queue)
+        if queue.upcoming is None:
+            self.do(operation)
+            return
+        index = bisect_right(queue.operations, operation.at_us, lo=queue.next, key=attrgetter("at_us"))
+        queue.operations = [*queue.operations[:index], operation, *queue.operations[index:]]
+        if index == queue.next and queue.open is None and queue.alarm is not None:
+            self.move_timer(queue.alarm, self._begin_us(queue, operation))
 
     def withdraw(self, operation: Op) -> None:
         """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""
-        self._operations = [
-            *self._operations[: self._next],
-            *(other for other in self._operations[self._next :] if other | Op(at_us=0) != operation | Op(at_us=0)),
-        ]
+        queue = self._queue(operation.queue)
+        kept = (other for other in queue.remaining if other | Op(at_us=0) != operation | Op(at_us=0))
+        queue.operations = [*queue.started, *kept]
 
     @property
     def started(self) -> Sequence[Op]:
         """The operations that have begun."""
-        return self._operations[: self._next]
+        return in_order([queue.started for queue in self._queues.values()])
 
     @property
     def remaining(self) -> Sequence[Op]:
         """The operations that have not begun."""
-        return self._operations[self._next :]
+        return in_order([queue.remaining for queue in self._queues.values()])
+
+    @property
+    def open_operations(self) -> list[Operation]:
+        """The operations that are running: at most one of each queue."""
+        return [queue.open for queue in self._queues.values() if queue.open is not None]
 
     def reload(self, operations: Sequence[Op]) -> None:
         """Replace the operations that have not started; the new ones must be sorted by time."""
-        self._operations = [*self._operations[: self._next], *operations]
-        cancel(self._alarm)
-        if self._open is None and self.running:
-            self._schedule_next()
+        self._is_test_waiting = False
+        for name, own in ({name: list[Op]() for name in self._queues} | by_queue(operations)).items():
+            queue = self._queue(name)
+            queue.operations = [*queue.started, *own]
+            cancel(queue.alarm)
+            if queue.open is None and self.running:
+                self._schedule_next(queue)
 
     @property
     def idle(self) -> bool:
         """Whether every operation has completed."""
-        return self._open is None and self._next >= len(self._operations)
+        return all(queue.open is None and queue.upcoming is None for queue in self._queues.values())
 
     @property
     def is_free(self) -> bool:
-        """Whether the application has no other work, and so is in its poll loop."""
-        return self._open is None and self.scheduler.now_us >= self.busy_until_us
+        """Whether the consumers' application has no other work, and so is in its poll loop."""
+        return self._main.open is None and self.scheduler.now_us >= self.busy_until_us
 
     @property
     def is_polling(self) -> bool:
-        """Whether the application is free, and no operation is due."""
-        return self.is_free and (self.idle or self._operations[self._next].at_us > self.now_us)
+        """Whether that application is free, and none of its operations can begin."""
+        return self.is_free and (self._is_test_waiting or self._main.is_done_until(self.now_us))
 
     def when_polling(self, callback: Callable[[], None]) -> None:
         """Call back once, when `is_polling` next becomes true."""
         self._when_polling.append(callback)
-        if self._open is None:
+        if self._main.open is None:
             self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
 
     def _resume_polling(self) -> None:
@@ -176,42 +197,62 @@ class ClientProcess(Node):
     def on_stop(self, how: str) -> None:
         """Abandon the open operations."""
         self.background.abandon(errors.DISCONNECTED)
-        if self._open is not None:
-            self.abandon(self._open, errors.DISCONNECTED)
+        for operation in self.open_operations:
+            self.abandon(operation, errors.DISCONNECTED)
 
     # --- one operation after the other ----------------------------------------------------------------------------
 
-    def _schedule_next(self) -> None:
-        if self._when_polling:
-            self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
-        if self._next < len(self._operations):
-            at_us, now_us = self._operations[self._next].at_us, self.scheduler.now_us
-            begin_us = at_us if at_us > self.busy_until_us else self.busy_until_us
-            self._alarm = self.schedule(begin_us - now_us if begin_us > now_us else 0, self.begin_next)
+    def _start_queues(self) -> None:
+        self._is_test_waiting = False
+        for queue in self._queues.values():
+            self._schedule_next(queue)
 
-    def begin_next(self) -> None:
-        """Start the next operation, if there still is one."""
-        if self._open is not None or self._next >= len(self._operations):
+    def _begin_us(self, queue: Queue, operation: Op) -> int:
+        return max(operation.at_us, self.busy_until_us) if queue is self._main else operation.at_us
+
+    def _schedule_next(self, queue: Queue) -> None:
+        if queue is self._main:
+            if self._when_polling:
+                self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
+        elif self._is_test_waiting:
+            cancel(self._main.alarm)
+            self._main.alarm = self.schedule(0, self.begin_next, MAIN)
+        if (upcoming := queue.upcoming) is not None:
+            delay_us = max(0, self._begin_us(queue, upcoming) - self.scheduler.now_us)
+            queue.alarm = self.schedule(delay_us, self.begin_next, upcoming.queue)
+
+    def begin_next(self, name: str = MAIN) -> None:
+        """Start the next operation of a queue, if there still is one."""
+        queue = self._queues[name]
+        if queue.open is not None or (data := queue.upcoming) is None:
             return
-        operation = self._open = Operation(self._operations[self._next])
-        self._next += 1
+        if queue is self._main:
+            self._is_test_waiting = data.quiet == "service" and not all(
+                other is queue or other.is_done_until(data.at_us) for other in self._queues.values()
+            )
+            if self._is_test_waiting:
+                self._resume_polling()
+                return
+        operation = queue.open = Operation(data)
+        operation.process = self.process if queue is self._main else self._ids.borrow()
+        queue.next += 1
         self._runners[operation.f](operation)
 
     def skip(self) -> None:
-        """Skip the operation without invoking it, for example a commit with nothing to commit."""
-        self._open = None
-        self._schedule_next()
+        """Skip a consumer's operation without invoking it, for example a commit with nothing to commit."""
+        self._main.open = None
+        self._schedule_next(self._main)
 
-    def repeat(self) -> None:
-        """Run the open operation again after it has completed."""
-        self._next -= 1
+    def repeat(self, operation: Operation) -> None:
+        """Run an open operation again after it has completed."""
+        self._queues[operation.data.queue].next -= 1
 
     def invoke(self, operation: Operation, key: str | None, value: dict[str, Any], timeout_us: int) -> None:
         """Record the invocation. The operation's runner calls this once, before its first request."""
         operation.key, operation.value = key, value
         if operation.owner is None:
             self.begun[operation.f] = self.begun.get(operation.f, 0) + 1
-            self._recorder.client(self.scheduler.now_us, INVOKE, operation.f, self.process, key, value)
+            self._recorder.client(self.scheduler.now_us, INVOKE, operation.f, operation.process, key, value)
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
 
     def complete(
@@ -235,23 +276,27 @@ class ClientProcess(Node):
             whole = {**whole, "unanswered": operation.open_attempts}
         elif type_ == INFO and operation.open_attempts and operation.in_doubt > 1:
             whole = {**whole, "unanswered": operation.in_doubt}
-        self._open = None
+        queue = self._queues[operation.data.queue]
+        queue.open = None
         self._recorder.client(
-            self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None
+            self.scheduler.now_us, type_, operation.f, operation.process, operation.key, whole, error, epochs or None
         )
         if type_ == INFO:
             self._retire(operation)
-        self._schedule_next()
+        elif queue is not self._main:
+            self._ids.give_back(operation.process)
+        self._schedule_next(queue)
 
     def _retire(self, operation: Operation) -> None:
         """After an indeterminate operation, continue as a new process that does not depend on its outcome."""
-        self.process += self._clients
+        if not operation.data.queue:
+            self.process = self._ids.new()
 
-    def new_records(self, count: int) -> list[str]:
-        """Return `count` unused record ids."""
+    def new_records(self, operation: Operation, count: int) -> list[str]:
+        """Return `count` unused record ids, which are named after the operation's process."""
         first = self._produced
         self._produced += count
-        return [f"p{self.process}-{number}" for number in range(first, first + count)]
+        return [f"p{operation.process}-{number}" for number in range(first, first + count)]
 
     # --- attempts, and what their answers mean --------------------------------------------------------------------
 
@@ -290,7 +335,7 @@ class ClientProcess(Node):
         if not operation.in_doubt and operation.f not in READS:
             error = operation.refusal or errors.NEVER_SENT
         if operation.is_open and self.now_us < operation.data.repeat_until_us:
-            self.repeat()
+            self.repeat(operation)
         self.complete(operation, type_, None, error)
 
     # --- the cluster as this client knows it ----------------------------------------------------------------------

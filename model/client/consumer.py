@@ -296,11 +296,19 @@ class Consumer:
         client, operation = self._client, fetches.operation
         if not operation.is_open:
             return
-        fetches.member.positions.update(fetches.positions)
+        positions = fetches.member.positions
+        advanced = {
+            partition_name(tp): position
+            for tp, position in fetches.positions.items()
+            if position > positions.get(tp, 0) and partition_name(tp) not in fetches.records
+        }
+        positions.update(fetches.positions)
         for tp, epoch in fetches.epochs.items():
             self.read_epochs.note_read(tp, epoch)
         client.busy_until_us = client.now_us + (operation.data.busy_us or 0)
         value: dict[str, Any] = {"records": fetches.records}
+        if advanced:
+            value["advanced"] = advanced
         if fetches.unreached:
             value["unreached"] = sorted(map(partition_name, fetches.unreached))
         if isinstance(member := fetches.member, ListeningMember):

@@ -1,6 +1,7 @@
 """The state of a client's operations in progress."""
 
 from collections.abc import Callable
+from itertools import count
 from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE
@@ -10,7 +11,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer
 
 READ_COMMITTED = "read_committed"
-#: The application would need this many indeterminate operations to reach the ids of background operations.
+#: The ids of background operations begin after so many other ids of their client.
 _FIRST_ROUND = 900
 
 
@@ -18,7 +19,7 @@ class Operation:
     """One operation of one client.
 
     data: the operation as the workload defined it.
-    f, key, value: the fields of its invocation in the history.
+    f, process, key, value: the fields of its invocation in the history.
     is_open: it has not completed. Responses that arrive after the completion are ignored.
     in_doubt: the number of attempts that may have taken effect.
     open_attempts: the number of those that have ended without a definite answer.
@@ -38,6 +39,7 @@ class Operation:
         "lookups",
         "open_attempts",
         "owner",
+        "process",
         "refusal",
         "timer",
         "value",
@@ -46,6 +48,7 @@ class Operation:
     def __init__(self, data: Op) -> None:
         self.data = data
         self.f: str = data.f
+        self.process = -1
         self.key: str | None = None
         self.value: dict[str, Any] = {}
         self.is_open = True
@@ -68,28 +71,51 @@ class Operation:
         return {"isolation_level": READ_COMMITTED} if is_read_committed else {}
 
 
+class ProcessIds:
+    """The process ids of one client. A process has one open operation at a time, and ends with an indeterminate one.
+
+    index: the client's first process id. clients: the step between its ids.
+    """
+
+    def __init__(self, index: int, clients: int) -> None:
+        self._low = iter(range(index + clients, index + _FIRST_ROUND * clients, clients))
+        self._high = count(index + _FIRST_ROUND * clients, clients)
+        self._free: list[int] = []
+
+    def new(self) -> int:
+        """Return an unused id."""
+        return next(self._low, None) or self.new_in_background()
+
+    def new_in_background(self) -> int:
+        """Return an unused id of the second range."""
+        return next(self._high)
+
+    def borrow(self) -> int:
+        """Return an id without an open operation, for one operation."""
+        return self._free.pop() if self._free else self.new()
+
+    def give_back(self, process: int) -> None:
+        """Let a borrowed id be used again."""
+        self._free.append(process)
+
+
 class BackgroundOperations:
     """The open operations that a client's library runs beside the application, such as automatic commits.
 
-    A process has one open operation at a time, so each of these takes a process id from a second range of the client's
-    ids. index: the client's first process id. clients: the step between its ids.
+    Each of these takes a process id from the second range of the client's ids.
     """
 
-    def __init__(self, client: Node, recorder: Recorder, index: int, clients: int) -> None:
+    def __init__(self, client: Node, recorder: Recorder, ids: ProcessIds) -> None:
         self._client = client
         self._recorder = recorder
-        self._clients = clients
-        self._next_process = index + _FIRST_ROUND * clients
+        self._ids = ids
         self._free: list[int] = []
         #: process -> (f, key, value) of its invocation
         self._open: dict[int, tuple[str, str, dict[str, Any]]] = {}
 
     def invoke(self, f: str, key: str, value: dict[str, Any]) -> int:
         """Record an invocation, and return its process id."""
-        if not self._free:
-            self._free.append(self._next_process)
-            self._next_process += self._clients
-        process = self._free.pop()
+        process = self._free.pop() if self._free else self._ids.new_in_background()
         self._open[process] = f, key, value
         self._recorder.client(self._client.now_us, INVOKE, f, process, key, value)
         return process

@@ -44,10 +44,16 @@ class Producer:
     An idempotent produce may also have {batches, linger_us}: the number of batches of `count` records, and the time
     between them. Other produces may have {retries: true}. With {restart: "close"} a new producer, which needs a new id,
     first replaces this one; with {restart: "bump"} the producer first starts its next epoch.
+
+    number: tells the producers of one client apart. Each has its own connections.
+    last: its latest write.
     """
 
-    def __init__(self, client: ClientProcess) -> None:
+    def __init__(self, client: ClientProcess, number: int = 0) -> None:
         self._client = client
+        self._number = number
+        self._channel = f"producer {number}" if number else "producer"
+        self.last: Operation | None = None
         self._producer_id = -1
         self._producer_epoch = -1
         #: (topic, partition) -> the sequence after the last acknowledged one. A re-created topic accepts any sequence,
@@ -67,15 +73,18 @@ class Producer:
     def produce(self, operation: Operation) -> None:
         """Send new records to one partition."""
         data, client = operation.data, self._client
+        self.last = operation
         if data.restart == "close":
             self._producer_id = self._producer_epoch = -1
         if data.restart:
             self.bump_epoch()
         number = data.batches if data.idempotent else 1
-        records = client.new_records(data.count * number)
+        records = client.new_records(operation, data.count * number)
         value = {"records": records, "acks": data.acks, "idempotent": data.idempotent}
         if data.retries and not data.idempotent:
             value["retries"] = True
+        if self._number:
+            value["sender"] = self._number
         timeout_us = client.producer_config.delivery_timeout_us
         client.invoke(operation, f"{data.topic}-{data.partition}", value, timeout_us)
         self._batches = ProducerBatches(records, number, self._next_sequence(operation))
@@ -163,10 +172,10 @@ class Producer:
             request.producer_id, request.producer_epoch = self._producer_id, self._producer_epoch
             request.base_sequence = batch.sequence
         if data.acks == 0:
-            client.send(leader, "producer", request)
+            client.send(leader, self._channel, request)
             client.complete(operation, OK, {"base_offset": None})
             return
-        client.attempt(operation, leader, "producer", request, self._on_response, batch)
+        client.attempt(operation, leader, self._channel, request, self._on_response, batch)
         if batch.sent == 1 and batch is not self._batches.all[-1]:
             # A real producer refreshes its metadata often, because of errors in its other partitions.
             client.ask_metadata(self._send_next, operation)

@@ -12,6 +12,7 @@ from typing import Any
 from fencepost.histories.recorder import Recorder
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.client.consumer import Consumer
+from fencepost.model.client.queues import MAIN
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.simulation import Simulation
@@ -91,12 +92,12 @@ class ZkClientNode(ClientNode):
         elif result.error is None and result.value:
             self.bootstrap = tuple(int(name) for name in result.value)
 
-    def begin_next(self) -> None:
+    def begin_next(self, name: str = MAIN) -> None:
         """Start the next operation, or wait until a broker is known."""
         if self.bootstrap:
-            super().begin_next()
+            super().begin_next(name)
         else:
-            self.schedule(self.config.retry_backoff_us, self.begin_next)
+            self.schedule(self.config.retry_backoff_us, self.begin_next, name)
 
 
 class _Rediscovery:

@@ -53,11 +53,11 @@ def true_answers(name: str, mode: str, has_pause: bool) -> dict[str, Any]:
 def time_out(cluster: Any, cell: Cell) -> None:
     """Let the request's client give up. If it has none, or only that client could notice the lie, another one does."""
     client = cluster.clients[0]
-    if client._open is None or cell.lie == FORGETS:
+    if not client.open_operations or cell.lie == FORGETS:
         client = cluster.clients[1]
         client.do(Op("alter-config", at_us=0, key="orders", name="segment.ms", value="900000"))
         client.begin_next()
-    client.abandon(client._open, "TIMED_OUT")
+    client.abandon(client.open_operations[0], "TIMED_OUT")
 
 
 def test_each_request_that_changes_metadata_has_its_cells():

@@ -57,9 +57,10 @@ def test_a_stored_run_can_be_checked_replayed_and_converted(command: Command, na
 
 
 def test_a_schedule_opens(command: Command) -> None:
-    for schedule in ("store/schedule.json", "store/kraft-1/spec.json"):
-        code, _, err = command("run", "--seed", 1, "--duration", "2s", "--schedule", schedule)
-        assert code == 0, err
+    # The second has a power loss of the only replica, during which the generated clients write.
+    for schedule, verdict in (("store/schedule.json", "VALID"), ("store/kraft-1/spec.json", "INVALID")):
+        _, out, err = command("run", "--seed", 1, "--duration", "2s", "--schedule", schedule)
+        assert out.startswith(verdict), err
 
 
 def test_a_soak_log_can_be_resumed() -> None:

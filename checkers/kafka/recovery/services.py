@@ -191,6 +191,8 @@ class LateOperations(EventRouter):
         self._unreached: set[tuple[int, str]] = set()
         #: (client, partition) -> the index of its last poll since that write
         self._last_polls: dict[tuple[int, str], int] = {}
+        #: (client, partition) -> the highest position that its late polls have reached without a record
+        self._positions: dict[tuple[int, str], int] = {}
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: set[str] = set()
@@ -278,7 +280,8 @@ class LateOperations(EventRouter):
     def _take_poll(self, invocation: Event, poll: ev.Poll) -> None:
         """Note the partitions that a poll has read, and count a miss for each one whose late write is still unread.
 
-        A poll is no miss if it could not have returned the write, for example because it began before it.
+        A poll is no miss if it could not have returned the write, for example because it began before it. The count
+        starts again whenever a consumer's position comes closer to the write.
         """
         self._consumed.update(poll.records)
         self._groups.add(poll.group)
@@ -287,6 +290,10 @@ class LateOperations(EventRouter):
             if written.index > invocation.index or key in self._consumed:
                 continue
             client = poll.process % self._clients
+            if self._has_come_closer(client, poll, written):
+                self._polled[key].pop(client, None)
+                self._read_by_owners.get(key, Counter()).pop(poll.consumer, None)
+                continue
             if key in poll.unreached and (client, key) not in self._unreached:
                 self._unreached.add((client, key))
                 continue
@@ -303,6 +310,14 @@ class LateOperations(EventRouter):
                     owners[poll.consumer] += 1
             if poll.partitions is not None or not (is_held_back or self._has_departed_owner(poll, key)):
                 self._polled[key][client] += 1
+
+    def _has_come_closer(self, client: int, poll: ev.Poll, written: ev.Produce) -> bool:
+        """Whether the poll has taken the client further than it ever was, but not past the write."""
+        position, offset = poll.advanced.get(written.key, 0), written.offset_at(len(written.records) - 1)
+        if position <= self._positions.get((client, written.key), 0) or (offset is not None and position > offset):
+            return False
+        self._positions[client, written.key] = position
+        return True
 
     def _has_departed_owner(self, poll: ev.Poll, key: str) -> bool:
         """Whether the poll's group has assigned the partition to a simulated member that sends no heartbeats.
@@ -358,9 +373,10 @@ class LateOperations(EventRouter):
         """Yield (partition, late write, number of later polls) for subscribed partitions that no poll returned.
 
         The number is None if these polls prove nothing, or if a client may not read the topic.
-        Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
-        too. So must one owner, if that is known; `GroupEventuallyConverges` checks that there is one. The first poll
-        that meets a dead connection or a new leader does not count, nor does one that retention may have overtaken.
+        Every consumer's position must have stood still for two polls since the write, because a poll that does not find
+        the leader is empty too. So must one owner's, if that is known; `GroupEventuallyConverges` checks that there is
+        one. The first poll that meets a dead connection or a new leader does not count, nor does one that retention may
+        have overtaken.
         A `read_committed` poll cannot pass an open transaction; `NoHangingTransaction` checks that it ends.
         """
         for key, written in sorted(self._written.items()):

@@ -14,6 +14,9 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 
+#: A client, one of its producers, and a partition.
+_Writer = tuple[int, int, str]
+
 
 class Sequences:
     """Follows each client's writes, and the batches whose sequence a leader could not check."""
@@ -22,10 +25,10 @@ class Sequences:
         self.state = state
         #: A process id modulo this number is its client.
         self._clients = max(1, len(state.timeline.header.clients))
-        #: (client, partition) -> its last acknowledged idempotent write
-        self._last_writes: dict[tuple[int, str], ev.Produce] = {}
-        #: The (client, partition) with a failed write since, which may have left a gap in the sequence.
-        self._in_doubt: set[tuple[int, str]] = set()
+        #: writer -> its last acknowledged idempotent write
+        self._last_writes: dict[_Writer, ev.Produce] = {}
+        #: The writers with a failed write since, which may have left a gap in the sequence.
+        self._in_doubt: set[_Writer] = set()
         #: (partition, producer id) -> the first entry of each of its batches on any leader
         self._batches: dict[tuple[str, int], list[LogEntry]] = {}
         #: (broker, partition, producer id) of the expired producers
@@ -33,9 +36,12 @@ class Sequences:
         #: The first record of a batch -> its append by a leader that had no state for the producer
         self._unchecked: dict[str, ev.LogAppend] = {}
 
+    def _writer_of(self, write: ev.Produce) -> _Writer:
+        return write.process % self._clients, write.sender, write.key
+
     def take_completion(self, write: ev.Produce) -> None:
         """Note the outcome of a write."""
-        writer = write.process % self._clients, write.key
+        writer = self._writer_of(write)
         if write.type != OK:
             self._in_doubt.add(writer)
         elif write.idempotent and write.acks == ev.ACKS_ALL:
@@ -66,7 +72,7 @@ class Sequences:
         A leader without state for a producer accepts any sequence, and then refuses the batches before it.
         """
         misplaced = dict.fromkeys(event.records[1:], "first")
-        writer = event.process % self._clients, event.key
+        writer = self._writer_of(event)
         if writer in self._last_writes and writer not in self._in_doubt:
             misplaced |= dict.fromkeys(_overtaken(self._last_writes[writer]), "after the batch that had overtaken it")
         for record, when in misplaced.items():
@@ -77,7 +83,7 @@ class Sequences:
 
     def why_gap(self, refused: ev.Produce) -> Reason | None:
         """Return why the leader's log can have a gap before the refused batch, or None."""
-        writer = refused.process % self._clients, refused.key
+        writer = self._writer_of(refused)
         if self._has_leader_lacked(refused, self._last_writes.get(writer)):
             return LOST_WITH_LOG
         if self._has_former_topic_lacked(self._last_writes.get(writer)):

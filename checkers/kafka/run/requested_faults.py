@@ -6,6 +6,7 @@ schedule as a whole: any generated fault may be skipped, but not all of them.
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
 begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on
 several nodes has an event with an `error` for each node that it missed, and one such event leaves its claim open.
+So does a leader that a written fault has deposed, and that no generated write has reached (`deposed_leaders`).
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
@@ -24,6 +25,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
+from fencepost.checkers.kafka.run.deposed_leaders import unreached_leaders
 from fencepost.checkers.kafka.run.operator_requests import OPERATION_OF_FAULT, OperatorRequests, answer_words
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
@@ -180,6 +182,7 @@ class RequestedFaults(BaseChecker):
                 self.claims[ClaimId(ClaimKind.FAULT, str(index))].confirm()
         self._report_skipped(injected)
         self._report_lasting_damage()
+        self._report_unreached_leaders()
         for kind in self.header.named_faults:
             self._settle_kind(kind)
         self.notes += self._not_reached.values()
@@ -232,6 +235,21 @@ class RequestedFaults(BaseChecker):
                 )
                 self.claims[ClaimId(ClaimKind.FAULT, str(fault.fault))].leave_open(Gap(GapKind.NOT_CHECKED, message))
                 self.notes.append(message)
+
+    def _report_unreached_leaders(self) -> None:
+        """Count the deposed leaders that got no write. If the workload was generated, leave the fault's claim open."""
+        header, timeline = self.header, self.state.timeline
+        if not self._requested or header.target is not None or header.application is not None:
+            return
+        partitions = header.loaded_partitions or {write.key for write in timeline.all(ev.Produce)}
+        for leader in unreached_leaders(timeline, partitions, self._requested):
+            self.claims[ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS)].count(Count.UNREACHED_LEADERS, 1)
+            if header.loaded_partitions:
+                gap = Gap(GapKind.IDLE_WORKLOAD, f"{leader}; try another seed, or a longer fault")
+                self.claims[ClaimId(ClaimKind.FAULT, str(leader.fault))].leave_open(gap)
+                self.notes.append(gap.message)
+            else:
+                self.notes.append(str(leader))
 
     def _settle_kind(self, kind: str) -> None:
         claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))

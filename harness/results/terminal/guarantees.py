@@ -138,6 +138,8 @@ def why_untried(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str 
         return "none could be read back"
     if claim.kind == ClaimKind.TRANSACTIONS and not (claim.counts[Count.COMMITTED] or claim.counts[Count.ABORTED]):
         return "no transaction was counted as committed or aborted"
+    if claim.counts[Count.UNREACHED_LEADERS]:
+        return "no write reached a deposed leader"
     if _was_challenged(claim, has_faults):
         return None
     return "no fault" if is_of_program(claim) else why_unchallenged(claim, in_pytest)

@@ -2,20 +2,22 @@
 
 The ordinary load is spread so thinly that two operations seldom meet. In a *burst*, several clients act on the same
 object within a few round trips. Example: one client reassigns a partition, a second cancels that, and a third deletes
-the topic. `objects` generates the operations.
+the topic. `objects` generates the operations. Other bursts take their time and their object from work that is still
+open, such as the offset that another producer's transaction has sent.
 """
 
 from collections.abc import Callable, Sequence
 from functools import partial
 from operator import attrgetter
 
-from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS
+from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, TOPICS
 from fencepost.harness.simulation.workload.clients import GROUPS, Operations
 from fencepost.harness.simulation.workload.invalid_requests import about_missing_nodes
 from fencepost.harness.simulation.workload.life_cycles import GROUP_WITH_MEMBERS, NAME
 from fencepost.harness.simulation.workload.objects import EMPTY_TOPIC, SHARED_ID, Objects
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.transaction_steps import Pause, SendOffset
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
@@ -27,6 +29,8 @@ from fencepost.nemesis.core.faults import Fault
 Contested = Callable[[int], Operations]
 #: A burst takes from less than one round trip to several commits.
 _LENGTH_US = (300, 100_000)
+#: A healthy cluster completes a request within this time.
+_REQUEST_US = 5_000
 _TOPICS = (EXTRA_TOPICS[1], EMPTY_TOPIC)
 
 
@@ -56,6 +60,21 @@ class Contention:
         if rng.chance(1, 6):
             operations += self.bursts(lambda _: self._invalid, self.moments_us(faults, 1))
         return sorted(operations, key=attrgetter("at_us"))
+
+    def on_open_work(self, workload: Operations) -> Operations:
+        """Return bursts on the objects of a few transactions while they pause, and of reassignments as they begin."""
+        rng, operations = self._rng, []
+        work = [one for one in workload if self._from_us < one.at_us < self._timing.end_us]
+        paused = [one for one in work if _pause_us(one) > _REQUEST_US and not one.output]
+        of_offsets = [one for one in paused if any(isinstance(step, SendOffset) for step in one.steps)]
+        moves = [one for one in work if one.f == "reassign" and one.replicas and topic_of(one.key) in TOPICS]
+        for candidates, most in ((of_offsets, 2), (paused, 2), (moves, 1)):
+            for chosen in rng.sample(candidates, min(len(candidates), self._timing.scaled(most))):
+                for _ in range(rng.between(2, 3)):
+                    at_us = chosen.at_us + rng.between(1, max(_REQUEST_US, _pause_us(chosen) // 2))
+                    operation = rng.choice(self._objects.beside(chosen, at_us))
+                    operations.append(operation | Op(at_us=at_us, client=rng.below(self._clients)))
+        return [operation for operation in operations if operation.at_us < self._timing.end_us]
 
     def of_administrators(self, moments_us: Sequence[int], has_records: bool) -> Operations:
         """Return bursts on two objects of the metadata at each time. has_records: clients may write to the topic."""
@@ -113,3 +132,7 @@ class Contention:
                 if self._from_us < at_us < self._timing.end_us:
                     operations.append(rng.choice(contested(at_us)) | Op(at_us=at_us, client=rng.choice(clients)))
         return operations
+
+
+def _pause_us(operation: Op) -> int:
+    return sum(step.time_us for step in operation.steps if isinstance(step, Pause))

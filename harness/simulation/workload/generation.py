@@ -38,20 +38,24 @@ from fencepost.harness.simulation.workload.clients import (
     Operations,
     generate_workload,
     keeping_placement,
+    partitions_of,
     sent_as_configured,
 )
 from fencepost.harness.simulation.workload.contention import Contention
+from fencepost.harness.simulation.workload.emptied_group import emptied_group
 from fencepost.harness.simulation.workload.final_reads import with_final_reads
 from fencepost.harness.simulation.workload.groups import with_lasting_members, with_member_lives, with_regex
 from fencepost.harness.simulation.workload.life_cycle_operations import generate_client_settings, with_life_cycles
 from fencepost.harness.simulation.workload.plugin_faults import generate_plugin_faults
 from fencepost.harness.simulation.workload.procedure import one_period_of, with_canary, with_repeated_workload
 from fencepost.harness.simulation.workload.procedure_faults import fault_around_step
+from fencepost.harness.simulation.workload.queues import BUFFERED_WRITES, in_queues
 from fencepost.harness.simulation.workload.quiet_end import falling_quiet
 from fencepost.harness.simulation.workload.share_groups import SHARE_GROUPS, ShareOperations
 from fencepost.harness.simulation.workload.themes import opening_of, with_opening
 from fencepost.harness.simulation.workload.tiered_storage import TieredOperations
 from fencepost.harness.simulation.workload.transactions import PIPELINE, with_transactions
+from fencepost.harness.simulation.workload.writer import during, rounds_us, steady_writes
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.workload import Op
@@ -150,11 +154,11 @@ def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
     if Feature.CLOCK_LEAP in features:
         rng = Stream(spec.seed, "clock leap")
         # To a little before a minute or an hour is over.
-        faults += _clock_leap(rng, spec, timing, rng.choice(_LEAPS_US) - rng.below(_LEAP_SHORTFALL_US))
+        offset_us = rng.choice(_LEAPS_US) - rng.below(_LEAP_SHORTFALL_US)
+        faults += _clock_leap(spec, rng.between(timing.begin_us, timing.end_us - 1), offset_us)
     if expires_offsets(spec):
-        rng = Stream(spec.seed, "offset expiry")
-        for _ in range(rng.between(2, 5)):
-            faults += _clock_leap(rng, spec, timing, min(_LEAPS_US))
+        for at_us in _expiry_leaps_us(spec, timing):
+            faults += _clock_leap(spec, at_us, min(_LEAPS_US))
     if Feature.LATE_REQUESTS in features:
         faults += generate_late_requests(Stream(spec.seed, "late requests"), _until_quiet(spec, timing))
     for feature, episodes in _EPISODES.items():
@@ -168,9 +172,15 @@ def _until_quiet(spec: RunSpec, timing: FaultTiming) -> FaultTiming:
     return replace(timing, end_us=quiet_us or timing.end_us)
 
 
-def _clock_leap(rng: Stream, spec: RunSpec, timing: FaultTiming, offset_us: int) -> list[Fault]:
-    """Return a jump of all brokers' clocks at one random time."""
-    leap = Fault("clock-jump", at_us=rng.between(timing.begin_us, timing.end_us - 1), offset_us=offset_us)
+def _expiry_leaps_us(spec: RunSpec, timing: FaultTiming) -> list[int]:
+    """Return when the brokers' clocks leap past the retention of offsets."""
+    rng = Stream(spec.seed, "offset expiry")
+    return [rng.between(timing.begin_us, timing.end_us - 1) for _ in range(rng.between(2, 5))]
+
+
+def _clock_leap(spec: RunSpec, at_us: int, offset_us: int) -> list[Fault]:
+    """Return a jump of all brokers' clocks."""
+    leap = Fault("clock-jump", at_us=at_us, offset_us=offset_us)
     return [replace(leap, target={"role": "node", "id": broker}) for broker in spec.shape.broker_ids()]
 
 
@@ -207,6 +217,12 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
     if has_random_faults and has_random_cluster:
         contention = Contention(stream("bursts"), spec.shape, config, fault_timing_of(spec, config, times))
         added = [*contention.for_schedule(faults), *_setting_changes(spec, config, times)]
+        added += contention.on_open_work(workload)
+        if expires_offsets(spec) and not config.consumer.is_used:
+            leaps_us = _expiry_leaps_us(spec, fault_timing_of(spec, config, times))
+            added += emptied_group(
+                [*workload, *added], stream("emptied group"), spec.shape, config.kafka, leaps_us, times
+            )
         workload = sorted([*workload, *added], key=lambda operation: operation.at_us)
         if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and _tests_rebalances(config):
             # Only a late commit of a member that still exists can pass for a current one.
@@ -231,6 +247,13 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
     if uses_tiered_topics(spec):
         tiering = TieredOperations(stream("tiered"), spec.shape, _replication_factor(spec, config), times)
         workload = tiering.added_to(workload)
+    written = [] if has_random_faults or spec.procedure else [fault for fault in spec.schedule if fault.is_required]
+    if written:
+        rounds = rounds_us(config.kafka, times, times.heal_us)
+        writes = steady_writes(partitions_of(TOPICS), range(spec.shape.clients), rounds)
+        workload = sorted([*workload, *during(written, writes, config.kafka, times)], key=lambda one: one.at_us)
+    # The operations of a theme come later, and keep their order.
+    workload = in_queues(workload, 1 if has_random_faults else BUFFERED_WRITES)
     if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
         workload = with_opening(workload, opening)
     workload = with_final_reads(workload, spec.shape.clients, times)

@@ -194,6 +194,34 @@ class Objects:
             *(Op(f) | denial for f in ("create-acl", "delete-acl")),
         ]
 
+    def beside(self, work: Op, unique: int) -> Operations:
+        """Return operations on an object of an open reassignment or transaction.
+
+        Most of those beside a transaction are of another transactional id, and may end before or after it.
+        """
+        if work.f == "reassign":
+            return self.partition(work.key, unique)
+        rng = self._rng
+        offsets = [step for step in work.steps if isinstance(step, SendOffset)]
+        sends = [step for step in work.steps if isinstance(step, Send) and step.topic in TOPICS]
+        step: Send | SendOffset
+        if offsets:
+            place = offsets[0].topic, offsets[0].partition
+            step, group = SendOffset(*place, unique), Op(group=work.group)
+            plain = [
+                Op("commit-offsets", offsets=[(*place, unique)]),
+                Op("delete-offsets", partitions=[place]),
+                Op("fetch-offsets", partitions=[place], require_stable=rng.chance(1, 2)),
+            ]
+        elif sends:
+            step, group = Send(sends[0].topic, sends[0].partition), Op()
+            plain = self._records(step.topic, step.partition, unique)
+        else:
+            return [Op("init-transactions") | work.only("key", "timeout_us")]
+        second = Op("txn", key=f"{SHARED_ID}-{rng.below(2)}", timeout_us=work.timeout_us)
+        second |= Op(steps=[step, Pause(rng.between(1, rng.choice((20_000, 200_000))))])
+        return [group | one for one in (second | Op(end="commit"), second | Op(end="abort"), rng.choice(plain))]
+
 
 def _fewest_replicas(topic: str) -> int:
     return 1 if topic == EMPTY_TOPIC else 2

@@ -3,19 +3,22 @@
 The workload is generated for one period, which repeats until the steps are done. Its operations of the recovery period
 are stored after the spec's duration, the latest time for the heal, and move forward with the heal.
 
-Random operations may miss the one broker that a step damages. So the last client is a *canary*: in turn it writes to a
-partition on every broker, commits an offset on every coordinator, and changes the metadata.
+Random operations may miss the one broker that a step damages. So the last client is a *canary*: it is the steady
+`writer` of a partition on every broker, commits an offset on every coordinator, and changes the metadata.
 """
 
 import itertools
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from operator import attrgetter
 
 from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties
 from fencepost.harness.simulation.spec.spec import GENERATED_DURATION_US, RunSpec
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.clients import new_topic, one_write, sent_as_configured, services_us
 from fencepost.harness.simulation.workload.final_reads import with_final_reads
+from fencepost.harness.simulation.workload.queues import in_queues
+from fencepost.harness.simulation.workload.writer import rounds_us, steady_writes
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -25,8 +28,6 @@ CANARY = "canary"
 _CHANGED_SETTING = "delete.retention.ms"
 #: A record that has expired could not show a loss.
 _KEPT_FOREVER = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-#: The canary makes so many rounds in a broker's session, so that one fits into the pause between two steps.
-_ROUNDS_PER_SESSION = 4
 
 
 def one_period_of(spec: RunSpec) -> RunSpec:
@@ -45,7 +46,7 @@ def with_repeated_workload(spec: RunSpec, ordinary: Sequence[Op], config: Effect
         for operation in ordinary
         if operation.f != "reassign" and not (drains and operation.f == "create-topic" and not operation.retry)
     ]
-    kept += _canary(spec, config, period, period.heal_us)
+    kept += in_queues(_canary(spec, config, period, period.heal_us))
     later_us = spec.duration_us - period.heal_us
     operations = [
         operation | Op(at_us=operation.at_us + later_us) if operation.at_us >= period.heal_us else operation
@@ -75,15 +76,15 @@ def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases, until_us: in
         CANARY, brokers, min(kafka.default_replication_factor, brokers), spec.topic_config | _KEPT_FOREVER
     )
     operations = [topic | Op(at_us=period.faults_us * 3 // 10, retry=True, repeat_until_us=services_us(period))]
-    writes = [one_write(0, client, CANARY, index) for index in range(brokers)]
+    partitions, rounds = [(CANARY, index) for index in range(brokers)], rounds_us(kafka, period, until_us)
+    operations += [write for write in steady_writes(partitions, [client], rounds) if write.at_us < until_us]
     groups = _groups(spec, config)
-    round_us = min(kafka.broker_session_timeout_us // _ROUNDS_PER_SESSION + 1, period.heal_us // 4)
-    for number, at_us in enumerate(range(period.faults_us * 6 // 10, until_us, round_us), 1):
+    for number, at_us in enumerate(rounds, 1):
         commits = [Op("commit-offsets", group=group, offsets=[(CANARY, 0, number)]) for group in groups]
         change = Op("alter-config", key=CANARY, name=_CHANGED_SETTING, value=str(86_400_000 + number))
-        operations += [operation | Op(at_us=at_us) for operation in (*writes, *commits, change)]
-    operations += [write | Op(at_us=services_us(period), quiet="service") for write in writes]
-    operations = [operation | Op(client=client) for operation in operations]
+        operations += [operation | Op(at_us=at_us) for operation in (*commits, change)]
+    operations += [one_write(services_us(period), client, *one) | Op(quiet="service") for one in partitions]
+    operations = sorted((operation | Op(client=client) for operation in operations), key=attrgetter("at_us"))
     return sent_as_configured(operations, config.producer) if given_producer_properties(spec) else operations
 
 

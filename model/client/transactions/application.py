@@ -93,7 +93,7 @@ class _Transaction:
 
 
 class TransactionalApplication:
-    """The transactions of one client process, one at a time."""
+    """The transactions of one queue of a client, one at a time."""
 
     def __init__(
         self,
@@ -151,14 +151,14 @@ class TransactionalApplication:
             return
         self._producers[api.transactional_id] = producer
         if is_for_txn:
-            client.repeat()
+            client.repeat(operation)
         client.complete(operation, OK, producer_id=api.producer_id, producer_epoch=api.producer_epoch)
 
     def _count_failure(self, operation: Operation) -> None:
         """Run the operation again if it has attempts left."""
         self._failures += 1
         if self._failures < operation.data.attempts:
-            self._client.repeat()
+            self._client.repeat(operation)
         else:
             self._failures = 0
 
@@ -204,7 +204,12 @@ class TransactionalApplication:
         """Run one step. Return whether the transaction waits for it."""
         match step:
             case Send(topic, partition, count, is_too_large):
-                self._send(transaction, (topic, partition), self._client.new_records(count), is_too_large)
+                self._send(
+                    transaction,
+                    (topic, partition),
+                    self._client.new_records(transaction.operation, count),
+                    is_too_large,
+                )
             case Flush():
                 transaction.is_flushing = transaction.waiting > 0
                 return transaction.is_flushing
@@ -280,7 +285,7 @@ class TransactionalApplication:
             return False
         for tp in offsets if data.output else ():
             inputs = [offset for source, offset in transaction.inputs if source == tp]
-            outputs = self._client.new_records(len(inputs))
+            outputs = self._client.new_records(transaction.operation, len(inputs))
             did.setdefault("inputs", {}).update(
                 (output, [partition_name(tp), offset]) for output, offset in zip(outputs, inputs, strict=True)
             )

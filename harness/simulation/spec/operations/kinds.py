@@ -85,10 +85,17 @@ COMMON = (
     OperationField(
         "at_us", time_from(0), "When it starts, from the start of the run. It waits for the client's previous one."
     ),
-    OperationField("client", values.INDEX, "The client's number. Each runs one operation at a time."),
+    OperationField(
+        "client", values.INDEX, "The client's number. Each runs one operation at a time, unless they name queues."
+    ),
 )
-#: The fields with which generated workloads describe their recovery period.
+#: The fields with which generated workloads describe their concurrency and their recovery period.
 GENERATED = (
+    OperationField(
+        "queue",
+        text("a name"),
+        "It waits only for the client's operations in this queue. A consumer's operations can name none.",
+    ),
     OperationField(
         "quiet",
         any_case("load", "service"),

@@ -66,6 +66,8 @@ def read_operation(written: Any, where: str, clients: int | None = None) -> dict
         raise InputError(f"{where}: client is {operation['client']}; it must be a whole number from 0 to {clients - 1}")
     if (conflict := kind.conflict(operation)) is not None:
         raise InputError(f"{where}: {conflict}")
+    if "queue" in operation and Op.from_data(operation).uses_consumer:
+        raise InputError(f"{where}: this {operation['f']} uses a consumer, which has no queue of its own; remove queue")
     return operation
 
 
@@ -171,8 +173,16 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         service_operations=dict(added) if asked else {},
         # True if there are produces, and each is marked as allowed to fail.
         optional_writes={operation.asked for operation in workload if operation.f == "produce"} == {False},
+        loaded_partitions=_loaded_partitions(workload),
         asked_acks=sorted({operation.acks for operation in asked if operation.acks != -1}),
     )
+
+
+def _loaded_partitions(workload: Sequence[Op]) -> list[str]:
+    """Return the partitions whose recovery the workload tests with a write, if it also has generated load."""
+    if not any(operation.quiet == "load" for operation in workload):
+        return []
+    return sorted({f"{one.topic}-{one.partition}" for one in workload if one.f == "produce" and one.quiet == "service"})
 
 
 def _final_offsets(workload: Sequence[Op]) -> dict[str, list[str]]:

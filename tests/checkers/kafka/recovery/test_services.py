@@ -154,3 +154,27 @@ def test_a_late_creation_with_usable_replicas_must_not_be_refused(monkeypatch: p
     workload = [creation | Op(partition_count=-1, assignments=[[1, 2]])]
     result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=workload))
     assert "EventuallyAdministered" in {one.rule for each in result.results for one in each.violations}
+
+
+@pytest.mark.parametrize(("dead_from_us", "rules"), [(99_000_000, []), (14_700_000, ["EventuallyConsumed"])])
+def test_a_consumer_that_passes_aborted_records_makes_progress(
+    monkeypatch: pytest.MonkeyPatch, dead_from_us: int, rules: list[str]
+) -> None:
+    """Each poll fetches one batch, and none reaches the write. Only a position that stands still is reported."""
+    monkeypatch.setattr(f"{__name__}.DEAD_FROM_US", dead_from_us)
+    monkeypatch.setattr(ConsumerRequests, "handle_fetch", nothing_fetched(ConsumerRequests.handle_fetch))
+    group = Op(client=1, group="billing", topics=["orders"])
+    aborted = Op("txn", client=2, key="pay", steps=[Send("orders", 0, 1), Flush()], end="abort")
+    poll = Op("poll", isolation_level="read_committed", max_bytes=1) | group
+    workload = [
+        *topic_creations(["orders"], 500_000, 3, {}),
+        *[aborted | Op(at_us=2_000_000)] * 4,
+        Op("subscribe", at_us=12_000_000) | group,
+        Op("produce", at_us=14_000_000, client=0, topic="orders", partition=0, count=1, acks=-1, idempotent=False),
+        *(poll | Op(at_us=at_us) for at_us in (14_500_000, 15_000_000, 15_500_000)),
+    ]
+    result = run(RunSpec(seed=1, duration_us=4_000_000, faults=[], workload=workload))
+    polls = [event for event in result.events if (event.f, event.type) == ("poll", "ok")]
+    assert [(poll.records, poll.advanced) for poll in polls[:1]] == [({}, {"orders-0": 1})]
+    found = [violation.rule for one in result.results if one.checker == "liveness" for violation in one.violations]
+    assert found == rules

@@ -11,6 +11,8 @@ from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.workload.clients import one_write, topic_creations
 from fencepost.harness.simulation.workload.generation import complete
+from fencepost.harness.simulation.workload.transactions import MANUAL
+from fencepost.histories.transaction_steps import Pause, SendOffset
 from fencepost.histories.workload import Op
 from fencepost.model.broker import record_deletion
 from fencepost.model.broker.authorizer import Authorizer
@@ -21,7 +23,7 @@ from fencepost.model.protocol.data import DeleteRecordsResponse
 @pytest.fixture(scope="module")
 def generated() -> list[Op]:
     operations = []
-    for seed in range(60):
+    for seed in range(120):
         spec = with_generated_cluster(RunSpec(seed, draws_cluster=True))
         config = config_of(spec)
         operations += complete(spec, config, phases(spec.mode, spec.duration_us, config, spec.shape)).operations
@@ -85,3 +87,19 @@ def answer_at_once(*arguments):
 def test_a_mistake_is_found(monkeypatch, mistake, rule):
     monkeypatch.setattr(*mistake)
     assert rule in {violation.rule for one in short_run().results for violation in one.violations}
+
+
+def test_a_second_transaction_sends_an_offset_that_an_open_one_has_sent(generated):
+    def offsets(operation):
+        return {(step.topic, step.partition) for step in operation.steps if isinstance(step, SendOffset)}
+
+    def end_us(operation):
+        return operation.at_us + sum(step.time_us for step in operation.steps if isinstance(step, Pause))
+
+    writers = [one for one in generated if offsets(one) and one.group == MANUAL]
+    overlapping = [
+        (first.end, second.end)
+        for first, second in pairwise(writers)
+        if first.key != second.key and offsets(first) == offsets(second) and first.at_us < second.at_us < end_us(first)
+    ]
+    assert {("commit", "commit"), ("commit", "abort")} <= set(overlapping)

@@ -12,6 +12,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
 from fencepost.histories.vocabulary import OPERATIONS
+from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis import kinds as fault_kinds
 from fencepost.nemesis.core.fields import FIELDS
@@ -126,6 +127,8 @@ def test_a_wrong_value_of_an_operation_is_refused_with_its_field(f):
     rng = random.Random(f)
     for name in ("f", *KINDS[f].fields):
         good = example(f, name)
+        if name == "queue" and Op(f).uses_consumer:
+            continue
         stored = read_operation(good, "here")
         for value in (*NEVER, *([wrong] for wrong in rng.sample(NEVER, 3))):
             with pytest.raises(InputError, match=f"^here: .*{name}") as caught:
