@@ -10,6 +10,7 @@ not hold: the checkers also notice breaches that a run has not turned into a cou
 import sys
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
@@ -37,8 +38,12 @@ class Counterexample(NamedTuple):
 
 
 def single_controller(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
-    """Each controller epoch has one controller, which commits nothing that it began after a later one had committed."""
+    """Each controller epoch has one controller, which commits nothing that it began after a later one had committed.
+
+    A KRaft controller grants a request only if it was active at some time since that request.
+    """
     yield from _second_controllers(header, events)
+    yield from _grants_without_role(header, events)
     yield from _late_commits_of_quorum(events)
     yield from _late_commits_in_zookeeper(header, events)
 
@@ -55,6 +60,22 @@ def _second_controllers(header: Header, events: Sequence[Event]) -> Iterator[Cou
             epoch, process = event.controller_epoch, (event.node, starts[event.node])
             if (owner := owners.setdefault((is_of_quorum or header.mode == "kraft", epoch), process)) != process:
                 yield Counterexample(event, f"node {event.node} acts in epoch {epoch}, as node {owner[0]} did before")
+
+
+def _grants_without_role(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    active_until: dict[int, int] = {}
+    asked: dict[int, int] = {}
+    for event in events:
+        if isinstance(event, ev.ControllerClaimed):
+            active_until[event.node] = sys.maxsize
+        elif isinstance(event, ev.ControllerRenounced | ev.NodeStopped):
+            active_until[event.node] = min(event.index, active_until.get(event.node, -1))
+        elif isinstance(event, ev.ControllerRequest) and event.node in header.controllers:
+            asked[event.request] = event.index if event.needs_active_controller else -1
+        elif isinstance(event, ev.ControllerResponse):
+            is_late = active_until.get(event.node, -1) < asked.get(event.request, -1)
+            if is_late and event.error is None:
+                yield Counterexample(event, f"node {event.node} grants a request, but is not the active controller")
 
 
 def _late_commits_of_quorum(events: Sequence[Event]) -> Iterator[Counterexample]:
@@ -132,7 +153,10 @@ def acknowledged_records(header: Header, events: Sequence[Event]) -> Iterator[Co
 
 
 def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
-    """A group's newest coordinator returns the last acknowledged offset, or one that may have come later."""
+    """A group's newest coordinator returns the last acknowledged offset, or one that may have come later.
+
+    Without requireStable, only the commits count that were below its high watermark when the fetch began.
+    """
     commits: list[tuple[Event, Event, str | None, str, int]] = []
     for call, answer in _calls(events, ev.CommitOffsets):
         commits += [(call, answer, call.key, *entry) for entry in (answer.offsets or call.offsets or {}).items()]
@@ -143,14 +167,16 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
     deleted = _deleted_topics(events)
     accepted = [event for event in events if isinstance(event, ev.OffsetsAccepted)]
     for began, read in _calls(events, ev.OffsetFetch):
-        # A deposed coordinator, a fetch without requireStable and a ZooKeeper follower may all lag.
+        # A deposed coordinator and a ZooKeeper follower may lag.
         epochs = [one.coordinator_epoch for one in accepted if one.key == read.key and one.index < read.index]
-        may_lag = read.coordinator_epoch < max(epochs, default=0) or not began.require_stable or read.zxids is not None
+        may_lag = read.coordinator_epoch < max(epochs, default=0) or read.zxids is not None
         if read.type != OK or (may_lag and not isinstance(read, ev.FinalOffsets)):
             continue
         for partition, found in read.offsets.items():
             own = [(call, end, offset) for call, end, *key, offset in commits if key == [read.key, partition]]
             acknowledged = [one for one in own if one[1].type == OK and one[1].index < began.index]
+            if not began.require_stable and not isinstance(read, ev.FinalOffsets):
+                acknowledged = [one for one in acknowledged if _is_exposed(events, one[1], began, read)]
             if not acknowledged or topic_of(partition) in deleted:
                 continue
             last, ok, expected = max(acknowledged, key=lambda one: one[0].index)
@@ -160,8 +186,29 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
                 yield Counterexample(ok, words, read)
 
 
+def _is_exposed(events: Sequence[Event], ok: Event, began: Event, read: ev.OffsetFetch) -> bool:
+    """Whether a commit's record, or each COMMIT marker of its producer since, was below the high watermark."""
+    home, high_watermark = None, 0
+    offsets = [ok.record_offset] if isinstance(ok, ev.CommitOffsets) else []
+    for event in events[: began.index]:
+        if isinstance(event, ev.OffsetsAccepted) and event.key == read.key:
+            home, offsets = event.partition, [] if isinstance(ok, ev.Txn) and event.index < ok.index else offsets
+        elif isinstance(event, ev.LogAppend) and event.key == home and event.marker and event.producer:
+            if isinstance(ok, ev.Txn) and (event.marker[0], event.producer[0]) == ("COMMIT", ok.producer_id):
+                offsets.append(event.base_offset)
+        elif isinstance(event, ev.LeaderStart | ev.HighWatermark) and event.key == home:
+            is_leader = isinstance(event, ev.LeaderStart) or event.role == "leader"
+            if is_leader and event.leader_epoch == read.coordinator_epoch:
+                high_watermark = event.high_watermark
+    return max(offsets, default=sys.maxsize) < high_watermark
+
+
 def metadata_consistency(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
-    """Nodes at the same position of the metadata log have the same metadata, and a leader epoch has one leader."""
+    """Nodes at the same position of the metadata log have the same metadata, and a leader epoch has one leader.
+
+    Before the first fault, each ZooKeeper-mode broker reads an announced znode within the time limit of a connection.
+    """
+    yield from _unread_znodes(header, events)
     images: dict[Hashable, ev.MetadataApplied] = {}
     leaders: dict[Hashable, int] = {}
     for event in events:
@@ -173,6 +220,25 @@ def metadata_consistency(header: Header, events: Sequence[Event]) -> Iterator[Co
             epoch = event.leader_epoch
             if (leader := leaders.setdefault((event.key, event.topic_id, epoch), event.node)) != event.node:
                 yield Counterexample(event, f"brokers {leader} and {event.node} lead {event.key} in epoch {epoch}")
+
+
+def _unread_znodes(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
+    running: list[int] = []
+    due_us: dict[tuple[int, str | None], int] = {}
+    for event in events if header.offers(ev.AclsReceived.F, ev.ZkAnswered.F) else ():
+        for broker, path in [place for place, time_us in due_us.items() if time_us < event.time_us]:
+            yield Counterexample(event._replace(node=broker), f"broker {broker} has not read {path}")
+            del due_us[broker, path]
+        if isinstance(event, ev.Injected | ev.NodeStopped | ev.StopRequested | ev.MigrationStep | ev.StepBegan):
+            return
+        if isinstance(event, ev.BrokerState) and event.state == "RUNNING":
+            running.append(event.node)
+        elif isinstance(event, ev.ZkAnswered):
+            due_us.pop((event.node, event.path), None)
+        elif isinstance(event, ev.ZkCommitted):
+            mirrored = [path for path in event.announces if not path.startswith(("/config/users", "/config/clients"))]
+            for place in product(running, mirrored):
+                due_us.setdefault(place, event.time_us + header.recovery_us["connections"])
 
 
 #: By the names of their claims. "No lost committed record or offset" has two statements.

@@ -4,17 +4,19 @@ A checker first finds a breach, and then passes them to `BaseChecker.is_excused`
 the reference.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.excuses import End, Excuse
+from fencepost.checkers.policy.excuses import END_OF_RUN, End, Excuse
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import TimingName
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import topic_id_of, topic_of
 
 Excuses = Iterator[Excuse]
 #: Kafka's highest producer epoch.
@@ -23,6 +25,52 @@ _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
     "log_initial_task_delay_us",
     "log_flush_start_offset_checkpoint_interval_us",
 )
+
+
+def deleted_topic(state: SharedState, name: str) -> Excuses:
+    """A topic may be gone, and nothing repairs it, once a request may be deleting it. That spares its successor."""
+    topic = topic_of(name) if "/" in name else name  # "orders-0/<topic id>", or "orders" for all of that name
+    requests = state.deletions(topic, topic_id_of(name)) if "/" in name else state.requests.deletions(topic)
+    return (Excuse(causes.DELETED_TOPIC, topic, request.invoked, END_OF_RUN) for request in requests)
+
+
+def lost_records(
+    state: SharedState, log: PartitionLedger, entries: Iterable[LogEntry], event: Event, is_by_design: bool = False
+) -> Excuses:
+    """A record whose loss has been reported need not be there any more."""
+    for entry in entries:
+        if (
+            state.ledger.is_lost_by_design(log, entry, event)
+            if is_by_design
+            else not state.ledger.is_required(log, entry, event)
+        ):
+            loss = log.loss_of(entry)
+            yield Excuse(causes.LOST_WITH_LOG, log.key, loss.start.event.index if loss else event.index, END_OF_RUN)
+
+
+def shortened_log(log: PartitionLedger, committed: int, offset: int) -> Excuses:
+    """A log need not reach an end that was committed before a loss below that end, or before a restart in its epoch."""
+    for loss in log.losses():
+        if committed < loss.start.event.index and any(entry.offset <= offset for entry in loss.entries):
+            yield Excuse(causes.LOST_WITH_LOG, log.key, loss.start.event.index, END_OF_RUN)
+    for start in log.starts:
+        if start.resumed and committed < start.event.index:
+            yield Excuse(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
+
+
+def unexposed_commit(
+    state: SharedState, commit: ev.OffsetsAccepted | ev.Tombstone, offset: int, answer: ev.OffsetFetch
+) -> Excuses:
+    """A fetch without requireStable may lack a commit, until its coordinator's high watermark has passed it."""
+    passed = answer.index
+    for position in state.timeline.earlier(answer.index, ev.LeaderStart, ev.HighWatermark, key=commit.partition):
+        assert isinstance(position, ev.LeaderStart | ev.HighWatermark)
+        is_leader = isinstance(position, ev.LeaderStart) or position.role == "leader"
+        if is_leader and position.leader_epoch == answer.coordinator_epoch:
+            if position.high_watermark <= offset:
+                break
+            passed = commit.index if isinstance(position, ev.LeaderStart) else position.index
+    yield Excuse(causes.NOT_YET_DUE, commit.key, commit.index, End(passed))
 
 
 def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event) -> Excuses:

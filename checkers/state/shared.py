@@ -91,7 +91,7 @@ class SharedState:
 
     def is_deletion_requested(self, partition: str) -> bool:
         """Whether a client's request may be deleting the topic of a partition (`orders-0/<topic id>`), or has."""
-        return bool(self._deletions(topic_of(partition), topic_id_of(partition)))
+        return bool(self.deletions(topic_of(partition), topic_id_of(partition)))
 
     def may_be_deleted(self, topic: str, since: int, until: int = NOW) -> bool:
         """Whether a topic of this name may have been missing, or in deletion, between the events with these indexes.
@@ -102,7 +102,7 @@ class SharedState:
         created, removed = self.metadata.created, self.metadata.removed
         topic_ids = self.metadata.ids_of(topic) or [""]  # "" stands for a topic whose id is not known, or for none
         for topic_id, successor in pairwise([*topic_ids, ""]):
-            starts = [request.invoked for request in self._deletions(topic, topic_id)]
+            starts = [request.invoked for request in self.deletions(topic, topic_id)]
             if topic_id in removed:
                 starts.append(removed[topic_id].event)
             if not starts:
@@ -122,7 +122,7 @@ class SharedState:
         lifetime = range(metadata.created[topic_id], metadata.removed[topic_id].event)
         return self._has_zookeeper and may_keep_mark(self.timeline, metadata.name_of(topic_id), topic_id, lifetime)
 
-    def _deletions(self, topic: str, topic_id: str) -> list[AdminRequest]:
+    def deletions(self, topic: str, topic_id: str) -> list[AdminRequest]:
         """Return the requests that may be deleting a topic, or have deleted it.
 
         A quorum deletes with one record, so an indeterminate request has had no effect until a node has applied that.

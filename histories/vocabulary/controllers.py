@@ -235,7 +235,7 @@ class ControllerRequest(Observation, f="controller-request", section=Section.CON
 
     Each attempt is an event. `api` is an administrator's operation, `alter-partition`, `register-broker`,
     `register-controller`, `heartbeat`, `controlled-shutdown` or `allocate-producer-ids`. A heartbeat is left out if
-    the server has had an equal one, and has not refused it.
+    the server has had an equal one in the same controller epoch, and has not refused it.
     The other fields are those of the request that rules need.
     """
 
@@ -255,6 +255,11 @@ class ControllerRequest(Observation, f="controller-request", section=Section.CON
     offline_replicas: Sequence[tuple[str, int]] = ()
     level: int = -1
     election_type: str = ""
+
+    @property
+    def needs_active_controller(self) -> bool:
+        """Whether only an active KRaft controller can grant it. Raft decides about voters."""
+        return not self.api.startswith("describe") and self.api not in ("add-controller", "remove-controller")
 
 
 class ControllerResponse(Observation, f="controller-response", section=Section.CONTROLLER, key="resource"):

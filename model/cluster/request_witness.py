@@ -62,6 +62,7 @@ class RequestWitness:
         if type(request) is messages.BrokerHeartbeatRequest:
             same = (
                 node,
+                getattr(self._nodes[node].controller, "controller_epoch", None),  # Each role answers anew.
                 request.broker_id,
                 request.broker_epoch,
                 request.want_fence,

@@ -115,12 +115,9 @@ class Operator:
             self._cluster.start_node(node_id)
 
     def announce_stage(self, stage: str, node_id: int) -> None:
-        """Record that a stage of a migration begins, and what the ZooKeeper-mode brokers have cached until then."""
+        """Record that a stage of a migration begins."""
         cluster = self._cluster
         assert isinstance(cluster, MixedCluster)
-        for broker in cluster.nodes.values():
-            if broker.running:
-                broker.observe_caches()
         cluster.recorder.observe(
             cluster.now_us, MigrationStep.F, None, None, {"step": stage, "node": node_id}, None, None
         )

@@ -1,5 +1,6 @@
 """The checkers report what their specification finds. `tests/bugs/test_reproductions.py` checks that for every bug."""
 
+import inspect
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -31,7 +32,7 @@ def test_each_statement_fires_only_with_its_bug(name: str) -> None:
     assert unreported_counterexamples(broken) == []
     with_blind_checkers = replace(broken, results=sound.results, claims=sound.claims)
     assert any(line.startswith(name) for line in unreported_counterexamples(with_blind_checkers))
-    assert STATEMENTS[name].__doc__ in (DOCS / "results" / "invariants.md").read_text(encoding="utf-8")
+    assert inspect.getdoc(STATEMENTS[name]) in (DOCS / "results" / "invariants.md").read_text(encoding="utf-8")
 
 
 def soak_specs() -> list[RunSpec]:

@@ -4,9 +4,9 @@
 were committed before the request, unless a later leader committed them. Example: a new leader responds with its high
 watermark of 7, although its predecessor had committed 9 records.
 
-*LatestOffsetCommitted.* The response names no topic id, so the lower bound is not checked after a topic was created
-again. After a loss, it covers the records below the lost ones. After a leader's restart within its epoch (ZooKeeper
-mode), it follows only from what is committed afterwards.
+*LatestOffsetCommitted.* The response names no topic id, so it must fit one of the topics of that name that had a
+leader in its epoch during the request. After a loss, the lower bound covers the records below the lost ones. After a
+leader's restart within its epoch (ZooKeeper mode), it follows only from what is committed afterwards.
 
 *LatestOffsetCommitted.* At read_committed the response is the last stable offset, which `LsoIsRight` checks. The
 earliest offset, and that of a time, have only the upper bound.
@@ -19,7 +19,8 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import LOST_WITH_LOG, RESUMED_EPOCH
+from fencepost.checkers.state import excuses
+from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK
@@ -76,23 +77,36 @@ class LatestOffsets(BaseChecker):
             if offset == highest and event.timestamp != "earliest":
                 self.report(RULE, f"{words} for a time, but that record was not committed", event, against=shown)
             return
-        # The lower bound. The ledger has the checkers' own record of a partition, once for each topic of that name.
+        if not is_read_committed(event):
+            self._check_lower_bound(event, invoked, words)
+
+    def _check_lower_bound(self, event: ev.ListOffsets, invoked: int, words: str) -> None:
+        # The ledger has the checkers' own record of a partition, once for each topic of that name.
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
-        if len(partitions) > 1 or is_read_committed(event):
-            return
-        for partition in partitions:
+        led = [one for one in partitions if len(partitions) > 1 and self._was_led(one, event.leader_epoch, invoked)]
+        missed = []
+        for partition in led or partitions[-1:]:
             # A mark says that the leader of `epoch` had committed up to `end` by the event with the index `event`.
-            marks = [
-                mark for mark in partition.marks if mark.event < invoked and mark.epoch <= epoch and offset < mark.end
-            ]
-            if not marks:
-                continue
-            # The response is too low. The check counts as skipped if a leader has lost records or restarted since.
-            later_losses = [loss for loss in partition.losses() if marks[-1].event < loss.start.event.index]
-            if any(entry.offset <= offset for loss in later_losses for entry in loss.entries):
-                self.withdraw(RULE, LOST_WITH_LOG)
-            elif any(start.resumed and marks[-1].event < start.event.index for start in partition.starts):
-                self.withdraw(RULE, RESUMED_EPOCH)
-            else:
-                message = f"{words}, but {marks[-1].end} records were committed before the request"
-                self.report(RULE, message, event, (marks[-1].event,))
+            earlier = (mark for mark in reversed(partition.marks) if mark.event < invoked)
+            mark = next((one for one in earlier if one.epoch <= event.leader_epoch and event.offset < one.end), None)
+            if mark is None:
+                return
+            missed.append((partition, mark))
+        for partition, mark in missed[-1:]:
+            lowered = excuses.shortened_log(partition, mark.event, event.offset)
+            if not self.is_excused(RULE, lowered, event):
+                self.report(
+                    RULE, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
+                )
+
+    def _was_led(self, partition: PartitionLedger, epoch: int, since: int) -> bool:
+        """Whether a broker has led this topic's partition in that epoch, after the event with the index `since`."""
+        for start in (start.event for start in partition.starts if start.epoch == epoch):
+            roles = ev.LeaderStart, ev.FollowerStart, ev.ReplicaStopped
+            ends = (
+                self.state.timeline.following(start, *roles, key=start.key),
+                self.state.timeline.following(start, ev.NodeStopped),
+            )
+            if all(end is None or end.index > since for end in ends):
+                return True
+        return False

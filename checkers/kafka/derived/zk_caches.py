@@ -1,13 +1,14 @@
 """Compares the caches of ZooKeeper mode with the znodes: a controller's context, and a broker's metadata cache.
 
 *MetadataMatchesRecords.* In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So a cache is
-compared only in what has not changed for some time, and at four moments:
+compared only in what has not changed for some time, and at three moments:
 
 - A broker begins to serve. It must know the ACLs and the brokers' settings that are older than its process.
 - A new controller is ready. It has read all znodes, so it must know what is older than its election.
 - The run ends. The faults are over, so each cache must know what is older than a second.
-- A migration takes a step, which may restart a broker and so hide a stale cache. Only its settings and ACLs are
-  compared. During a fault, that covers what it knew at its start or at the last step without a fault.
+
+*MetadataMatchesRecords.* Between these moments, SettingsBoundedTime limits the delay of settings and ACLs. A change
+whose writer may have died before its notification is counted as `not-observed`, until the broker restarts.
 
 A cache is reported as rows with names like paths, such as `config/topic/orders/retention.ms` (see `metadata_replay`).
 """
@@ -23,18 +24,16 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.broker_caches import BROKER_CACHE
 from fencepost.checkers.kafka.derived.metadata import METADATA
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
-from fencepost.checkers.kafka.derived.notifications import Notifications, is_announced
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED, POSTPONED
-from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.znode_writes import sender_of
+from fencepost.checkers.state.znode_changes import Change, ZnodeChanges, mirrored_path
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.partition_names import topic_of
 
 _CONTEXT = "controller context"
 _CACHE = "metadata cache"
@@ -84,22 +83,14 @@ class ZkCaches(RowChecker):
         self._claims: dict[int | None, Event] = {}
         #: The reports that the next `controller-ready` or `quiet-end` checks.
         self._reports: list[ev.DerivedState] = []
-        self._notifications = Notifications(self._replay)
-        #: broker -> the time up to which its process must know all changes
-        self._current_us: dict[int, int] = {}
+        self._changes = ZnodeChanges(header, state.timeline)
 
     @handles()
-    def _on_process(self, event: ev.NodeStarted | ev.BrokerState) -> None:
-        """Note that a running broker's cache is at least as new as the start of its process.
-
-        A broker reads the znodes before it runs, from a server that has applied the creation of its session.
-        """
-        if isinstance(event, ev.NodeStarted):
-            self._current_us.pop(event.node, None)
-        elif event.state == "RUNNING" and (
+    def _on_running(self, event: ev.BrokerState) -> None:
+        """A broker reads the znodes before it runs, from a server that has applied the creation of its session."""
+        if event.state == "RUNNING" and (
             start := self.state.timeline.last(event.index, ev.NodeStarted, node=event.node)
         ):
-            self._current_us.setdefault(event.node, start.time_us)
             report = self.state.timeline.last(event.index, ev.DerivedState, node=event.node)
             if report is not None and report.what == BROKER_CACHE and report.index > start.index:
                 self._check(report, self._known_until(_NOTIFIED, start.time_us))
@@ -118,52 +109,28 @@ class ZkCaches(RowChecker):
         self._claims[event.node] = event
 
     @handles()
-    def _on_notified_change(self, event: ev.AlterConfig | ev.AlterBrokerConfig | ev.AclChange) -> None:
-        self._notifications.take(event)
+    def _on_change(self, event: Change) -> None:
+        self._changes.take(event)
 
     # --- what a cache must know -----------------------------------------------------------------------------------
 
     @handles()
     def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd | ev.MigrationStep) -> None:
-        for report in self._reports:
+        # Earlier releases report the caches at each step of a migration too.
+        for report in () if isinstance(event, ev.MigrationStep) else self._reports:
             if report.node in self.state.faults.failed:
                 self.skip(METADATA, NODE_MISSING)  # A permanent fault keeps the news from it.
             elif isinstance(event, ev.ControllerReady):
                 self._check(report, self._known_until(_MIRRORED[report.what], self._claims[event.node].time_us))
             elif (reason := lost_majority(self.state).reason) is not None:
                 self.skip(METADATA, reason)  # Nobody can read the znodes.
-            elif isinstance(event, ev.QuietEnd):
+            else:
                 self._check(report, self._known_until(_MIRRORED[report.what], event.time_us - GRACE_US))
-            elif report.what == _CACHE:
-                self._check_in_migration(report)
         self._reports.clear()
 
     def _known_until(self, prefixes: tuple[str, ...], until_us: int) -> _Known:
         later = takewhile(lambda change: change.event.time_us >= until_us, reversed(self._replay.changes))
         return _Known(prefixes, until_us, {change.name for change in later})
-
-    def _check_in_migration(self, report: ev.DerivedState) -> None:
-        timeline = self.state.timeline
-        claims = [claim for claim in timeline.all(ev.ControllerClaimed) if claim.node in self.header.controllers]
-        # A change reaches the broker from the quorum's controller through ZooKeeper, so all three must be healthy.
-        nodes = (report.node, *self.header.zookeepers, *(claim.node for claim in claims[-1:]))
-        needs = Needs(nodes, settle_us=self.header.recovery_us["connections"])
-        if self.state.faults.ready_since(needs) <= report.time_us:
-            self._current_us[report.node] = report.time_us - GRACE_US
-        if self._current_us.get(report.node, 0) <= 0:
-            self.skip(METADATA, POSTPONED)
-            return
-        known = self._known_until(_NOTIFIED, self._current_us[report.node])
-        if claims:
-            # An earlier controller of the quorum may have died between a write and its notification.
-            of_earlier = range(claims[0].index + 1, claims[-1].index)
-            known.unsettled.update(change.name for change in self._replay.changes if change.event.index in of_earlier)
-        for name in self.state.metadata.partitions:  # A broker reads a topic's settings when it gets a role for it.
-            replica = timeline.replicas(key_of(name)).now.get(report.node)
-            role_start = replica.start if replica and replica.role else None
-            if role_start is None or role_start.time_us >= known.until_us:
-                known.unsettled.add(f"replicas/{name}")
-        self._check(report, known)
 
     # --- the comparison -------------------------------------------------------------------------------------------
 
@@ -200,33 +167,17 @@ class ZkCaches(RowChecker):
 
     def _may_have_missed(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
-        change = self._notifications.unfinished_change(row, due_us) or self._broken_dual_write(row)
-        if change is None or is_announced(self.state.timeline, row, change, due_us):
+        table, kind, *parts = row.split("/")
+        if table not in ("acl", "config"):
+            return False
+        path = mirrored_path(":".join(parts[-2:]), True) if table == "acl" else mirrored_path(f"{kind}:{parts[0]}")
+        change = next((change.event for change in reversed(self._replay.changes) if change.name == row), None)
+        if change is None or not self._changes.may_be_unannounced(path, change, due_us):
             return False
         # A broker that starts may read from a ZooKeeper server that lags, until the ensemble drops that server.
         lag_us = self.header.recovery_us.get("quorum", 0)
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
-
-    def _broken_dual_write(self, row: str) -> Event | None:
-        """Return the last change of a setting or an ACL, if a failed dual write kept brokers from being notified.
-
-        In a migration, the KRaft controller writes the znode first, and its change notification later in the same
-        batch. If ZooKeeper refuses the rest of that batch, the controller resynchronises. It finds the znode up to
-        date, and so never sends the notification.
-        """
-        change = next((change.event for change in reversed(self._replay.changes) if change.name == row), None)
-        if not isinstance(change, ev.MetadataApplied) or not row.startswith(("config/", "acl/")):
-            return None
-        writer = sender_of(self.state.timeline, change.end_offset - 1)
-        if writer not in self.header.controllers:
-            return None
-        for event in self.state.timeline.later(change.index, ev.ZkAnswered, ev.MetadataWrite, node=writer):
-            if not isinstance(event, ev.ZkAnswered):
-                break
-            if event.operation == "Multi" and event.error is not None:
-                return change
-        return None
 
     def _rows_being_deleted(self) -> set[str]:
         """Return the rows of the topics whose deletion was requested.

@@ -5,6 +5,9 @@
 ZooKeeper mode) sends requests to brokers. Each action is compared with the process that has won the epoch: by an
 election of the quorum, or by its own transaction in ZooKeeper.
 
+*SingleControllerPerEpoch.* A KRaft controller also acts when it grants a heartbeat, a registration or a change. It must
+have been active at some moment between that request and its response. Raft answers the changes of voters.
+
 *SingleControllerInMigration.* ZooKeeper's order of transactions decides who came first. What a deposed broker still
 sends is a matter of epoch fencing.
 
@@ -79,10 +82,48 @@ class SingleController(BaseChecker):
         self._winners: dict[int, ev.RaftState | ev.ControllerClaimed] = {}
         #: node -> the start of its current process
         self._starts: dict[int, ev.NodeStarted] = {}
+        #: node -> its last claim or resignation, or the start of its process
+        self._roles: dict[int, Event] = {}
+        self._requests: dict[int, ev.ControllerRequest] = {}
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
         self._starts[event.node] = event
+
+    @handles()
+    def _on_role(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStarted) -> None:
+        self._roles[event.node] = event
+
+    @handles()
+    def _on_request(self, request: ev.ControllerRequest) -> None:
+        is_of_quorum = self.header.mode != ZK and (
+            not self.header.is_migration or request.node in self.header.controllers
+        )
+        if is_of_quorum and request.needs_active_controller:
+            self._requests[request.request] = request
+
+    @handles()
+    def _check_response(self, response: ev.ControllerResponse) -> None:
+        request, role = self._requests.get(response.request), self._roles.get(response.node)
+        if request is None or response.error is not None:
+            return
+        self.compared(SINGLE_CONTROLLER)
+        is_active = isinstance(role, ev.ControllerClaimed)
+        if (
+            not is_active
+            and not (role and role.index > request.index)
+            and self.is_new(response.node, role and role.index)
+        ):
+            why = (
+                "had not been active"
+                if not isinstance(role, ev.ControllerRenounced)
+                else f"had resigned at {seconds(role.time_us)}"
+            )
+            message = (
+                f"At {seconds(response.time_us)} node {response.node} granted the {request.api} request of node "
+                f"{request.from_}, although it {why}. Only the active controller may do that."
+            )
+            self.report(SINGLE_CONTROLLER, message, response, (request.index,), against=role)
 
     @handles()
     def _on_state(self, event: ev.RaftState) -> None:

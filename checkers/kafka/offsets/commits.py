@@ -58,7 +58,6 @@ class Fetch(NamedTuple):
 
     commits: those that the answering server can know, in the order of their records.
     server, source: that server in messages, such as "coordinator" and " from the coordinator of epoch 4".
-    may_lag: the server may be behind, so it may return any of `commits`, and not only the latest.
     compacted: the entries that compaction had removed from the log which the coordinator loaded.
     """
 
@@ -69,7 +68,6 @@ class Fetch(NamedTuple):
     commits: Sequence[Commit]
     server: str
     source: str
-    may_lag: bool = False
     compacted: Collection[LogEntry] = ()
 
     def words(self) -> str:

@@ -8,7 +8,8 @@ it has truncated, and which no leader has committed (KAFKA-20634). The next comm
 
 *CommittedOffsetReadable.* An offset may disappear if it expires or is deleted. These are exempt too:
 
-- A fetch without requireStable may return an older commit, until the high watermark covers what the coordinator loaded.
+- A fetch without requireStable may lack a commit that was not below the coordinator's high watermark when it began.
+  The offsets of a transaction count from its COMMIT marker.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in a loss by design.
 - A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
@@ -32,9 +33,10 @@ from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fet
 from fencepost.checkers.kafka.offsets.kafka_store import KafkaStore
 from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
-from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_YET_DUE, Cause
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
+from fencepost.checkers.state import excuses
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import COMMIT
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -94,36 +96,37 @@ class CommittedOffsets(BaseChecker):
         """Whether the fetch must return this commit, if it returns none of the later ones."""
         if commit.ok is None or commit.ok >= fetch.invocation.index:
             return False  # Nobody had been promised it when the fetch began.
-        is_final = isinstance(fetch.invocation, ev.FinalOffsets) and fetch.invocation.require_stable
-        if commit.transaction is not None and not is_final:
-            return False  # Its marker may be on its way.
-        if fetch.may_lag:
-            self.skip(READABLE, NOT_YET_DUE)  # A new coordinator's high watermark starts behind its log.
-            return False
+        is_stable = fetch.invocation.require_stable
+        if commit.transaction is not None and is_stable and not isinstance(fetch.invocation, ev.FinalOffsets):
+            return False  # StableOffsetFetch checks this.
+        self.compared(READABLE)
+        if not is_stable and (offset := self._kafka.exposed_by(commit, fetch)) is not None:
+            lag = excuses.unexposed_commit(self.state, commit.accepted, offset, fetch.answer)
+            if self.is_excused(READABLE, lag, fetch.answer, began=fetch.invocation):
+                return False
         # Compaction keeps only the last commit. If that is then lost, the earlier ones do not come back.
         replacements = [other for other in later if other.was_replicated and commit.entry in fetch.compacted]
-        if any(self._is_expected_loss(other, fetch.answer) for other in (commit, *replacements)):
-            self.skip(READABLE, LOST_WITH_LOG)
-            self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
-            return False
+        if commit.log is not None:
+            entries = [entry for other in (commit, *replacements) for entry in self._entries_of(other)]
+            losses = excuses.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
+            if self.is_excused(READABLE, losses, fetch.answer, commit.log.key):
+                self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
+                return False
         return True
 
-    def _is_expected_loss(self, commit: Commit, event: Event) -> bool:
-        if commit.log is None or commit.entry is None:
-            return False
-        record = self.state.transaction_logs.appended.get(commit.entry)
-        markers = [] if record is None else [one for one in record.ended_by if one.verdict == COMMIT and one.replicated]
-        entries = (commit.entry, *(marker.entry for marker in markers))
-        return any(self.state.ledger.is_lost_by_design(commit.log, entry, event) for entry in entries)
+    def _entries_of(self, commit: Commit) -> list[LogEntry]:
+        """Return a commit's record, and its replicated COMMIT markers."""
+        markers = (marker.entry for marker in self._kafka.markers_of(commit) if marker.replicated)
+        return [] if commit.entry is None else [commit.entry, *markers]
 
     def _report_lost(self, commit: Commit, later: list[Commit], fetch: Fetch) -> None:
         assert commit.ok is not None
         # An old history has no tombstones, so only the request shows that the topic's offsets were deleted.
         is_old = ev.OffsetDeleted.F not in (self.header.observations or ())
-        if is_old and fetch.offset == NONE_COMMITTED and self.state.requests.deletions(topic_of(fetch.partition)):
-            self.skip(READABLE, DELETED_TOPIC)
+        topic = topic_of(fetch.partition)
+        deletions = excuses.deleted_topic(self.state, topic) if is_old and fetch.offset == NONE_COMMITTED else ()
+        if self.is_excused(READABLE, deletions, fetch.answer, topic):
             return
-        self.compared(READABLE)
         others = f" (or one of the later commits {sorted(other.offset for other in later)})" if later else ""
         why = f". Its record is lost. {commit.loss.explanation}" if commit.loss and commit.loss.explanation else ""
         reason = self.report(

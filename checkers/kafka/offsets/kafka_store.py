@@ -2,16 +2,19 @@
 
 *CommittedOffsetReadable.* Commits, including indeterminate ones, are ordered by their records in __consumer_offsets. A
 tombstone counts as a commit of "no offset". The offsets of a committed transaction must be visible to the final read,
-and `StableOffsetFetch` covers earlier fetches. A deposed coordinator may return a stale offset, but only one that was
-committed in its epoch or earlier.
+and `StableOffsetFetch` covers other stable fetches. A deposed coordinator may return a stale offset, but only one that
+was committed in its epoch or earlier.
 """
 
 from bisect import insort
 from collections.abc import Iterator, Mapping
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch, entry_at
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary import KAFKA
@@ -33,8 +36,6 @@ class KafkaStore:
         self._loaded: dict[tuple[str, int], int] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the entries that compaction had removed from the loaded log
         self._compacted: dict[tuple[str, int | None], set[LogEntry]] = {}
-        #: (__consumer_offsets-k, coordinator epoch) -> the event at which the high watermark reached that offset
-        self._stable: dict[tuple[str, int], int] = {}
 
     def accept(self, event: ev.OffsetsAccepted) -> None:
         """Take a commit that a coordinator has appended."""
@@ -102,48 +103,48 @@ class KafkaStore:
         epoch = answer.coordinator_epoch  # negative if it is not known
         coordinator = self._partition_of.get(answer.key, ""), epoch
         source = "" if epoch < 0 else f" from the coordinator of epoch {epoch}"
-        may_lag = not invocation.require_stable and self._stable.get(coordinator, answer.index) >= invocation.index
         compacted = self._compacted.get(coordinator, ())
         for partition, offset in answer.offsets_in(KAFKA).items():
             commits = self._commits.get((answer.key, partition), ())
             known = [commit for commit in commits if epoch < 0 or commit.position[0] <= epoch]
-            yield Fetch(
-                invocation,
-                answer,
-                partition,
-                offset,
-                commits=known,
-                server="coordinator",
-                source=source,
-                may_lag=may_lag,
-                compacted=compacted,
-            )
+            yield Fetch(invocation, answer, partition, offset, known, "coordinator", source, compacted)
+
+    def markers_of(self, commit: Commit) -> list[Appended]:
+        """Return the COMMIT markers that have ended a transaction's record. A marker can be truncated and rewritten."""
+        record = commit.entry and self._state.transaction_logs.appended.get(commit.entry)
+        return [marker for marker in record.ended_by if marker.verdict == COMMIT] if record else []
+
+    def exposed_by(self, commit: Commit, fetch: Fetch) -> int | None:
+        """Return the offset that the coordinator's high watermark must pass before a fetch must show a commit.
+
+        That is NEVER while its log lacks a transaction's marker, and None if it has no reason to wait.
+        """
+        if not isinstance(commit.accepted, ev.OffsetsAccepted) or fetch.server != "coordinator":
+            return None
+        home, epoch = commit.accepted.partition, fetch.answer.coordinator_epoch
+        if commit.transaction is None:
+            return commit.position[1] if commit.position[1] < self._loaded.get((home, epoch), NEVER) else None
+        starts = self._state.timeline.earlier(NOW, ev.LeaderStart, key=home)
+        node = next((start.node for start in starts if start.leader_epoch == epoch), None)
+        markers = (marker.entry for marker in self.markers_of(commit))
+        return next((entry.offset for entry in markers if entry_at(commit.log, node, entry.offset) is entry), NEVER)
 
     def load(self, event: ev.CoordinatorLoaded) -> None:
         """Note what a new coordinator has read."""
         epoch = event.coordinator_epoch
         log = self._state.ledger.named.get(event.key)
-        leader = None if log is None else log.leaders.get(event.node)
         replica = None if log is None else log.replicas.get(event.node)
         loaded_to = event.loaded_to if replica is None else min(event.loaded_to, replica.end)
         self._loaded[(event.key, epoch)] = loaded_to
         if replica is not None and replica.absent:
             compacted = self._compacted.setdefault((event.key, epoch), set())
             compacted.update(replica.entries[offset] for offset in replica.absent)
-        # In ZooKeeper mode, a coordinator that restarts unnoticed loads the offsets again in its old epoch.
-        self._stable.pop((event.key, epoch), None)
-        if leader is not None and leader.epoch == epoch and leader.high_watermark >= loaded_to:
-            self._stable[(event.key, epoch)] = event.index
 
     def advance(self, event: ev.HighWatermark) -> None:
-        """Note which records are replicated, and whether all that the coordinator has loaded is."""
+        """Note which records are replicated."""
         if event.role != "leader":
             return
-        key = (event.key, event.leader_epoch)
-        if waiting := self._unreplicated.get(key[0]):
+        if waiting := self._unreplicated.get(event.key):
             for commit in waiting:
                 commit.was_replicated = commit.position[1] < event.high_watermark and commit.is_held_by(event.node)
             waiting[:] = [commit for commit in waiting if not commit.was_replicated]
-        loaded_to = self._loaded.get(key)
-        if loaded_to is not None and key not in self._stable and event.high_watermark >= loaded_to:
-            self._stable[key] = event.index

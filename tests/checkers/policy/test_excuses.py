@@ -28,7 +28,7 @@ MAKERS = {
     if function.__module__ == excuses.__name__ and not name.startswith("_")
 }
 #: The exceptions whose cause is permanent, and those that concern all nodes and keys.
-UNTIL_THE_RUN_ENDS: set[str] = set()
+UNTIL_THE_RUN_ENDS = {"deleted_topic", "lost_records", "shortened_log"}
 OF_THE_WHOLE_CLUSTER: set[str] = set()
 
 

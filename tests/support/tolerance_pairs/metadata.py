@@ -236,19 +236,10 @@ def setting_without_a_notification(is_wrong):
         setting = {**SETTING, "value": str(offset)}
         history.client(INVOKE, "alter-config", "a", setting)
         history.applied(1, offset + 1, "e", (offset, "ConfigRecord", setting))
+        if outcome == OK:
+            history.observe("zk-committed", 1, {"zxid": offset, "znodes": {}, "announces": ["/config/topics/a"]})
         history.client(outcome, "alter-config", "a", setting)
     return with_final_cache(history, ROWS)
-
-
-@pair(causes.POSTPONED, MATCHES)
-def cache_while_zookeeper_is_paused(is_wrong):
-    """Outside: only another broker is paused."""
-    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": SECOND})
-    history.applied(1, 3, "e", (2, *ACL_RECORD))
-    history.observe("node-paused", 12 if is_wrong else 201)
-    history.observe("derived-state", 11, {"what": "metadata cache", "rows": ROWS}, at_us=9 * SECOND)
-    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
-    return checked(history.header, history.recorder.events, "derived-caches")
 
 
 @pair(causes.DELETED_TOPIC, "MetadataArrivesWhole")

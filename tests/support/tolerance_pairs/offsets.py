@@ -95,6 +95,18 @@ def unstable_fetch_from_a_new_coordinator(is_wrong):
     return history.checked()
 
 
+@pair(causes.NOT_YET_DUE, READABLE)
+def older_commits_of_a_new_coordinator(is_wrong):
+    """Its high watermark covers the commit of 5, but not that of 7. Outside: it returns neither."""
+    history = Group()
+    history.commits(5)
+    history.commits(7)
+    history.coordinates(2, 1, [1, 2])
+    history.at_home("high-watermark", 2, 1, high_watermark=1, role="leader")
+    history.fetches(-1 if is_wrong else 5, epoch=1, f="fetch-offsets", is_stable=False)
+    return history.checked()
+
+
 @pair(causes.DELETED_TOPIC, "DeletionRequested")
 def offset_deleted_with_its_topic(is_wrong):
     """Outside: it was committed after the coordinator had learned of the deletion."""

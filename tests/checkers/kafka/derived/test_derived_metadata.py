@@ -137,19 +137,6 @@ def test_an_indeterminate_change_may_lack_its_notification(
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
 
 
-@pytest.mark.parametrize(
-    ("rows", "is_paused", "is_wrong"), [(WITHOUT_ACL, False, False), (IMAGE, False, True), (IMAGE, True, False)]
-)
-def test_a_healthy_cache_is_compared_at_a_step_of_a_migration(rows: dict, is_paused: bool, is_wrong: bool) -> None:
-    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": 1_000_000})
-    history.applied(1, 5, "e", (4, "RemoveAccessControlEntryRecord", ACL))
-    if is_paused:
-        history.observe("node-paused", 201)
-    history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows}, at_us=9_000_000)
-    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
-    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
-
-
 @pytest.mark.parametrize(("then", "is_wrong"), [("restart", True), ("restart of another", False), ("change", True)])
 def test_a_restart_or_a_later_change_replaces_a_lost_notification(then: str, is_wrong: bool) -> None:
     history = with_topic(mode="zk")
@@ -158,7 +145,7 @@ def test_a_restart_or_a_later_change_replaces_a_lost_notification(then: str, is_
     if then == "change":
         history.client("invoke", "create-acl", "topic:a", {})
         history.applied(1, 5, "e", (4, "AccessControlEntryRecord", {**ACL, "operation": "WRITE"}))
-        history.client("ok", "create-acl", "topic:a", {})
+        history.observe("zk-committed", 201, {"zxid": 5, "znodes": {}, "announces": ["/kafka-acl/topic/a"]})
         rows["acl/User:x/WRITE/DENY/topic/a"] = True
     else:
         history.start(11 if then == "restart" else 12)
@@ -178,21 +165,7 @@ def test_a_stalled_writer_has_not_notified_yet(key: str, answered_us: int | None
     if answered_us is not None:
         history.recorder.client(answered_us, "ok", "delete-acl", 0, key, {})
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": IMAGE}, at_us=9_000_000)
-    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
-    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
-
-
-@pytest.mark.parametrize(("before", "is_wrong"), [("step", True), ("RUNNING", True), ("STARTING", False)])
-def test_a_fault_does_not_excuse_what_a_broker_knew_before(before: str, is_wrong: bool) -> None:
-    history = with_topic(mode="zk", zookeepers=[201], recovery_us={"connections": 1})
-    history.observe("derived-state", 11, {"what": "metadata cache", "rows": IMAGE}, at_us=5_000_000)
-    history.observe("migration-step", 11, {"step": "hybrid", "node": 11})
-    if before != "step":
-        history.start(11)
-        history.observe("broker-state", 11, {"state": before, "incarnation_id": "a"})
-    history.observe("node-paused", 201)
-    history.observe("derived-state", 11, {"what": "metadata cache", "rows": WITHOUT_ACL}, at_us=9_000_000)
-    history.observe("migration-step", 11, {"step": "kraft", "node": 11})
+    history.fault("quiet-end", {})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
 
 
@@ -202,7 +175,10 @@ def test_a_fault_does_not_excuse_what_a_broker_knew_before(before: str, is_wrong
 def test_only_a_refused_rest_of_a_dual_write_explains_a_missing_notification(writer, error, is_wrong) -> None:
     history = with_topic(mode="zk")
     history.observe("zk-append", 201, {"entries": [[0, "digest", "Multi", 7, 1]]})
+    history.observe("zk-answered", writer, {"session": 7, "operation": "Multi"})
+    history.observe("zk-committed", 201, {"zxid": 0, "znodes": {"/kafka-acl/topic/a": 1}})
     history.observe("zk-answered", writer, {"session": 7, "operation": "Multi"}, error=error)
+    history.observe("metadata-write", writer, {"records": []}, controller_epoch=1)
     history.observe("derived-state", 11, {"what": "metadata cache", "rows": WITHOUT_ACL}, at_us=9_000_000)
     history.fault("quiet-end", {})
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong

@@ -122,3 +122,37 @@ def test_a_snapshot_takes_back_only_the_state_of_the_role_that_loads_it(role, ru
     history.observe("raft-snapshot-loaded", 1, value, leader_epoch=3)
     claim(history, 1, 4, 10)
     assert broken_rules(history.header, history.recorder.events, ControllerState) == rules
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_valid"),
+    [
+        ("claims heartbeat grants", True),
+        ("heartbeat claims grants", True),
+        ("claims heartbeat resigns grants", True),
+        ("claims resigns heartbeat grants", False),
+        ("claims resigns create-topic grants", False),
+        ("claims restarts register-broker grants", False),
+        ("heartbeat grants", False),
+        ("claims resigns heartbeat refuses", True),
+        ("claims resigns remove-controller grants", True),
+    ],
+)
+def test_only_the_active_controller_grants_a_request(steps, is_valid):
+    history = WrittenHistory()
+    history.state(1, "leader", 4)
+    for step in steps.split():
+        if step == "claims":
+            claim(history, 1, 4)
+        elif step == "resigns":
+            history.observe("controller-renounced", 1, {"reverted_to": 0}, controller_epoch=4)
+        elif step == "restarts":
+            history.start(1)
+        elif step in ("grants", "refuses"):
+            history.observe(
+                "controller-response", 1, {"request": 1}, error="NOT_CONTROLLER" * (step == "refuses") or None
+            )
+        else:
+            history.observe("controller-request", 1, {"request": 1, "api": step, "from": 11})
+    rules = broken_rules(history.header, history.recorder.events, SingleController)
+    assert rules == ([] if is_valid else ["SingleControllerPerEpoch"])

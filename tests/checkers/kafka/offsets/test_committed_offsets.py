@@ -235,10 +235,8 @@ def test_the_deletion_of_a_topic_removes_its_offsets(answer: str, broken: bool) 
     assert ("CommittedOffsetReadable" in history.rules()) is broken
 
 
-@pytest.mark.parametrize(("high_watermark", "broken"), [(40, True), (39, False)])
-def test_an_unstable_fetch_counts_once_the_high_watermark_covers_what_was_loaded(
-    high_watermark: int, broken: bool
-) -> None:
+@pytest.mark.parametrize(("high_watermark", "broken"), [(31, False), (32, True)])
+def test_an_unstable_fetch_counts_once_the_high_watermark_covers_the_commit(high_watermark: int, broken: bool) -> None:
     history = Offsets()
     history.commits(7, 31)
     history.observe("coordinator-loaded", 2, HOME, {"loaded_to": 40, "log_end_offset": 40}, coordinator_epoch=5)
