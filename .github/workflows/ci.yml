@@ -40,4 +40,4 @@ jobs:
       - run: .ci/run
         env:
           PYTHON: python${{ matrix.python }}
-          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven namespaces postgresql redis zookeeper

@@ -29,4 +29,4 @@ jobs:
       - run: .ci/run conformance
         env:
           PYTHON: python3.11
-          FENCEPOST_REQUIRE: chromium compose go java kafka maven mongodb mysql namespaces node postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium compose go java jdk25 kafka maven mongodb mysql namespaces node postgresql redis zookeeper

@@ -25,4 +25,4 @@ jobs:
       - run: .ci/run test-latest
         env:
           PYTHON: python3.11
-          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven namespaces postgresql redis zookeeper

@@ -16,6 +16,7 @@ from typing import NoReturn
 import pytest
 import real_sandbox
 
+from fencepost.harness.jvm.jdk import find_jdk
 from fencepost.harness.runtime.installed import installed_program
 from fencepost.histories.errors import InputError
 
@@ -36,12 +37,21 @@ def compose_command() -> list[str] | None:
     return None
 
 
+def _why_no_jdk() -> str | None:
+    try:
+        find_jdk()
+    except InputError as error:
+        return str(error)
+    return None
+
+
 #: Each function returns why its prerequisite is missing, or None. `.ci/run` knows how to install them.
 PREREQUISITES: dict[str, Callable[[], str | None]] = {
     "chromium": lambda: _any_of(*BROWSERS),
     "compose": lambda: None if compose_command() else "Docker Compose was not found",
     "go": lambda: _any_of("go"),
     "java": lambda: _any_of("javac"),
+    "jdk25": _why_no_jdk,
     "maven": lambda: _any_of("mvn"),
     "mongodb": lambda: _any_of("mongod"),
     "mysql": lambda: _any_of("mysqld", "mariadbd") or _any_of("mysql"),

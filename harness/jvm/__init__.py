@@ -1,0 +1,13 @@
+"""Runs unmodified Java programs on many hosts inside one JVM, deterministically and in virtual time.
+
+It knows nothing of Kafka. It replaces what the JDK offers a program: threads, clocks, random numbers, sockets, the
+syncing of files, and the life of a process. Whatever else would reach the outside, such as a real socket, ends the run.
+
+- `jdk` finds JDK 25, and `build` compiles the runtime for it into the cache.
+- `virtual_jvm` starts such a JVM, and drives it in lockstep through a pipe.
+- `patcher/` writes changed copies of the JDK's classes, which call `core/`: the scheduler, the hosts and the hooks.
+- `network/` is TCP in memory, and `launcher/` loads the programs and carries out the driver's commands.
+
+A thread gives way only where it blocks, and computing takes no time. So data races stay invisible. All processes share
+their classes, and with them their static fields.
+"""

@@ -1,0 +1,125 @@
+package fencepost.core;
+
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.IntConsumer;
+
+/** One life of a program on a host. All processes share the JVM's classes, and so their static fields. */
+public final class SimulatedProcess {
+    private static final int EXIT_ON_SIGTERM = 143;
+    /** After a pause, the threads that were due wake within this time, in a random order. */
+    private static final long WAKING_NS = 1_000_000;
+
+    public final Host host;
+    /** How many processes the host has started, with this one. */
+    final int life;
+    final List<Thread> shutdownHooks = new ArrayList<>();
+    private final IntConsumer onExit;
+    private final Set<Runnable> atDeath = new LinkedHashSet<>();
+    private final List<Event> overdue = new ArrayList<>();
+    private final Dice dice;
+    private boolean isDead;
+    private boolean isPaused;
+    private boolean isExiting;
+    private boolean hasMainFailed;
+    private int startedThreads;
+    private int liveUserThreads;
+
+    SimulatedProcess(Host host, int life, IntConsumer onExit) {
+        this.host = host;
+        this.life = life;
+        this.onExit = onExit;
+        this.dice = new Dice(host.id, life);
+    }
+
+    public boolean isDead() {
+        return isDead;
+    }
+
+    /** Runs the action when the process dies, as a kernel closes its files and sockets. It must not block. */
+    public void atDeath(Runnable action) {
+        atDeath.add(action);
+    }
+
+    public void cancelAtDeath(Runnable action) {
+        atDeath.remove(action);
+    }
+
+    /** Returns whether the event may happen now. A paused process keeps it until it is resumed. */
+    boolean admits(Event event) {
+        if (isPaused && !isDead) overdue.add(event);
+        return !isPaused && !isDead;
+    }
+
+    void startMain(Runnable main) {
+        start(new Thread(() -> {
+            hasMainFailed = true;
+            main.run();
+            hasMainFailed = false;
+        }, "main"));
+    }
+
+    void start(Thread facade) {
+        if (!facade.isDaemon()) liveUserThreads++;
+        new SimulatedThread(this, facade, ++startedThreads).start();
+    }
+
+    /** Like a JVM, the process exits when its last thread has ended that is no daemon. */
+    void threadEnded(Thread facade) {
+        if (!facade.isDaemon() && --liveUserThreads == 0 && !isExiting) exit(hasMainFailed ? 1 : 0);
+    }
+
+    void pause() {
+        isPaused = true;
+    }
+
+    void resume() {
+        isPaused = false;
+        overdue.forEach(event -> Simulation.postpone(event, dice.below(WAKING_NS)));
+        overdue.clear();
+    }
+
+    /** Its threads never run again, so no `finally` does. */
+    void kill() {
+        isDead = true;
+        List<Runnable> actions = List.copyOf(atDeath);
+        atDeath.clear();
+        actions.forEach(Runnable::run);
+        overdue.clear();
+        shutdownHooks.clear();
+    }
+
+    void terminate() {
+        start(new Thread(() -> exit(EXIT_ON_SIGTERM), "SIGTERM handler"));
+    }
+
+    /** Runs the shutdown hooks, and ends the process. Called by one of its threads, it never returns. */
+    void exit(int code) {
+        while (isExiting) LockSupport.park();
+        isExiting = true;
+        List<Thread> hooks = List.copyOf(shutdownHooks);
+        hooks.forEach(Thread::start);
+        for (Thread hook : hooks) {
+            while (hook.isAlive()) {
+                try {
+                    hook.join();
+                } catch (InterruptedException ignored) {
+                    // A JVM goes on waiting too.
+                }
+            }
+        }
+        halt(code);
+    }
+
+    void halt(int code) {
+        kill();
+        onExit.accept(code);
+        while (true) {
+            Thread.interrupted();
+            LockSupport.park();
+        }
+    }
+}

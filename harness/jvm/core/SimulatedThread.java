@@ -1,0 +1,81 @@
+package fencepost.core;
+
+import java.util.concurrent.Executor;
+
+/**
+ * A thread of a simulated process. The Thread that the program has made is only a *facade*: its `run` method is called
+ * by a virtual thread, which this class schedules. So the JVM itself handles monitors and parking.
+ */
+final class SimulatedThread implements Executor {
+    /** A runnable thread waits for a processor for 2 to 42 microseconds. One in 1,000 waits up to 3 ms more. */
+    private static final long LEAST_WAIT_NS = 2_000;
+    private static final long WAIT_SPREAD_NS = 40_000;
+    private static final long LONG_WAIT_ONE_IN = 1_000;
+    private static final long LONG_WAIT_NS = 3_000_000;
+
+    final SimulatedProcess process;
+    final Thread facade;
+    final Thread virtual;
+    boolean hasEnded;
+    boolean isAtMonitor;
+    /** What the thread has done in its current step. */
+    int clockReads;
+    int draws;
+    int secureDraws;
+    /** Whether it was last stopped because it did nothing but read the clock. */
+    boolean isSpinning;
+    private final Dice dice;
+    private long busyNs;
+
+    SimulatedThread(SimulatedProcess process, Thread facade, int number) {
+        this.process = process;
+        this.facade = facade;
+        this.dice = new Dice(process.host.id, process.life, number);
+        this.virtual = ThreadInternals.newVirtualThread(this, facade.getName(), this::runFacade);
+        virtual.setContextClassLoader(facade.getContextClassLoader());
+    }
+
+    void start() {
+        ThreadInternals.attach(facade, this);
+        virtual.start();
+    }
+
+    private void runFacade() {
+        try {
+            facade.run();
+        } catch (Throwable uncaught) {
+            facade.getUncaughtExceptionHandler().uncaughtException(facade, uncaught);
+        } finally {
+            synchronized (facade) {
+                hasEnded = true;
+                facade.notifyAll(); // for Thread.join
+            }
+            process.threadEnded(facade);
+        }
+    }
+
+    /** The JDK calls this whenever the thread can go on. */
+    @Override
+    public void execute(Runnable continuation) {
+        if (!Simulation.isOnCarrier()) {
+            Simulation.escape("a real thread woke thread " + facade.getName() + " of node " + process.host.id);
+            return;
+        }
+        long waitNs = LEAST_WAIT_NS + dice.below(WAIT_SPREAD_NS);
+        if (dice.oneIn(LONG_WAIT_ONE_IN)) waitNs += dice.below(LONG_WAIT_NS);
+        Simulation.schedule(busyNs + waitNs, process, this, continuation);
+        busyNs = 0;
+    }
+
+    void beginStep() {
+        clockReads = draws = secureDraws = 0;
+        isSpinning = false;
+    }
+
+    /** Lets virtual time pass, without using up the thread's permit or its interrupt. */
+    void work(long timeNs) {
+        busyNs = timeNs;
+        Thread.yield();
+        busyNs = 0; // a thread cannot yield inside a class initialiser
+    }
+}

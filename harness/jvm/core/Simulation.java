@@ -1,0 +1,192 @@
+package fencepost.core;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.PriorityQueue;
+import java.util.TreeMap;
+
+/**
+ * The current run: its seed, its time, its hosts, and one queue of all that is to happen.
+ *
+ * <p>Everything runs on the *carrier*, which is the real thread that calls `runUntil`. In one *step*, a simulated thread
+ * runs until it blocks. That takes no virtual time.
+ *
+ * <p>The JDK calls this package while it boots, so its classes with hooks have no static initialiser.
+ */
+public final class Simulation {
+    private static Thread carrier;
+    /** The thread of the current step. It stays set while the JDK puts that thread to sleep. */
+    private static SimulatedThread current;
+    private static Thread mounted;
+    private static PriorityQueue<Event> events;
+    private static TreeMap<Integer, Host> hosts;
+    private static List<SimulatedThread> atMonitors;
+    private static Path folder;
+    private static long seed;
+    private static long nowNs;
+    private static long scheduledEvents;
+    private static volatile long steps;
+    private static int runs;
+    private static volatile String escape;
+
+    private Simulation() {}
+
+    /** Begins a new run at time 0. The caller becomes the carrier. `disks` has the folders of the hosts. */
+    public static void begin(long newSeed, Path disks) {
+        folder = disks;
+        carrier = Thread.currentThread();
+        seed = Dice.mix(newSeed);
+        events = new PriorityQueue<>();
+        hosts = new TreeMap<>();
+        atMonitors = new ArrayList<>();
+        nowNs = scheduledEvents = steps = 0;
+        escape = null;
+        runs++;
+    }
+
+    /** Kills all processes, and forgets the run. */
+    public static void end() {
+        hosts.values().forEach(Host::kill);
+        events.clear();
+        hosts.clear();
+        atMonitors.clear();
+        current = null;
+    }
+
+    /** Handles all events up to this time, or until something escapes. */
+    public static void runUntil(long untilNs) {
+        while (escape == null && !events.isEmpty() && events.peek().timeNs <= untilNs) {
+            Event event = events.poll();
+            if (event.isCancelled() || event.process != null && !event.process.admits(event)) continue;
+            nowNs = event.timeNs;
+            if (event.thread == null) {
+                event.action.run();
+            } else {
+                step(event.thread, event.action);
+            }
+        }
+        if (escape == null) nowNs = Math.max(nowNs, untilNs);
+    }
+
+    private static void step(SimulatedThread thread, Runnable continuation) {
+        steps++;
+        current = thread;
+        mounted = thread.virtual;
+        thread.beginStep();
+        continuation.run();
+        mounted = null;
+        if (!thread.isAtMonitor && ThreadInternals.waitsAtMonitor(thread.virtual)) {
+            thread.isAtMonitor = true;
+            atMonitors.add(thread);
+        }
+        unblockAtMonitors();
+    }
+
+    /** The JDK leaves this to a real thread, which would do it at any time. */
+    private static void unblockAtMonitors() {
+        boolean isAnyListed = false;
+        for (int index = atMonitors.size() - 1; index >= 0; index--) {
+            SimulatedThread thread = atMonitors.get(index);
+            isAnyListed |= ThreadInternals.awaitsUnblocking(thread.virtual);
+            if (!ThreadInternals.waitsAtMonitor(thread.virtual)) {
+                thread.isAtMonitor = false;
+                atMonitors.remove(index);
+            }
+        }
+        if (isAnyListed) ThreadInternals.unblockAll();
+    }
+
+    /** Runs the action on the carrier after this delay, outside of any process. It must not block. */
+    public static void after(long delayNs, Runnable action) {
+        schedule(delayNs, null, null, action);
+    }
+
+    static Event schedule(long delayNs, SimulatedProcess process, SimulatedThread thread, Runnable action) {
+        long timeNs = delayNs > Long.MAX_VALUE - nowNs ? Long.MAX_VALUE : nowNs + Math.max(0, delayNs);
+        Event event = new Event(timeNs, scheduledEvents++, process, thread, action);
+        events.add(event);
+        return event;
+    }
+
+    static void postpone(Event event, long delayNs) {
+        event.timeNs = nowNs + delayNs;
+        events.add(event);
+    }
+
+    /** Returns the host with this id, which is created at its first use. */
+    public static Host host(int id) {
+        return hosts.computeIfAbsent(id, Host::new);
+    }
+
+    public static Collection<Host> hosts() {
+        return hosts.values();
+    }
+
+    /** Returns whether the caller is a simulated thread. */
+    public static boolean isSimulated() {
+        return mounted != null && mounted == Thread.currentThread();
+    }
+
+    static boolean isOnCarrier() {
+        return ThreadInternals.currentCarrier() == carrier;
+    }
+
+    static SimulatedThread thread() {
+        return current;
+    }
+
+    /** Returns the process of the calling thread, which must be simulated. */
+    public static SimulatedProcess process() {
+        return current.process;
+    }
+
+    public static long nowNs() {
+        return nowNs;
+    }
+
+    /** Returns how many steps the run has begun. Any thread may ask. */
+    public static long steps() {
+        return steps;
+    }
+
+    static Path folder() {
+        return folder;
+    }
+
+    static long seed() {
+        return seed;
+    }
+
+    /** Returns the number of this run in this JVM, from 1. */
+    static int run() {
+        return runs;
+    }
+
+    // --- what escapes the simulation ---
+
+    /** Ends the run, because it can no longer be trusted. The first reason is kept. */
+    public static void escape(String why) {
+        if (escape == null) escape = why;
+    }
+
+    /** Returns why the run has ended early, or null. */
+    public static String escape() {
+        return escape;
+    }
+
+    /** In a simulated thread, ends the run and throws an Error. `what` completes "tried to". */
+    public static void refuse(String what) {
+        if (!isSimulated()) return;
+        String why = describeStep() + " tried to " + what;
+        escape(why);
+        throw new Error(why);
+    }
+
+    /** Returns words for the thread of the current step. */
+    public static String describeStep() {
+        SimulatedThread thread = current;
+        return thread == null ? "the runtime" : "thread " + thread.facade.getName() + " of node " + thread.process.host.id;
+    }
+}

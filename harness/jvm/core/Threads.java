@@ -1,0 +1,101 @@
+package fencepost.core;
+
+import java.util.List;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinWorkerThread;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import jdk.internal.vm.Continuation;
+
+/** The hooks of Thread and VirtualThread. They pass what is done to a facade on to its virtual thread. */
+public final class Threads {
+    private static List<String> neverStarted;
+
+    private Threads() {}
+
+    /**
+     * Never starts the threads whose names contain one of these texts. That is for a library's static pool, whose
+     * threads would belong to the first process of the JVM's first run.
+     */
+    public static void neverStart(List<String> names) {
+        neverStarted = names;
+    }
+
+    public static void start(Thread thread) {
+        if (!Simulation.isSimulated()) {
+            ThreadInternals.startPlatformThread(thread);
+            return;
+        }
+        if (isFacade(thread)) throw new IllegalThreadStateException("already started");
+        boolean isOfCommonPool = thread instanceof ForkJoinWorkerThread worker && worker.getPool() == ForkJoinPool.commonPool();
+        if (isOfCommonPool || thread.getName().startsWith("ForkJoinPool.commonPool")) {
+            Simulation.refuse("use the common ForkJoinPool, which all processes would share");
+        }
+        if (neverStarted == null || neverStarted.stream().noneMatch(thread.getName()::contains)) {
+            Simulation.process().start(thread);
+        }
+    }
+
+    /** Lets virtual time pass in the calling thread, as if it were computing. */
+    public static void work(long timeNs) {
+        Simulation.thread().work(timeNs);
+    }
+
+    /** Replaces Thread.currentThread for the program, which expects the Thread that it has made. */
+    public static Thread currentThread() {
+        return Simulation.isSimulated() ? Simulation.thread().facade : Thread.currentThread();
+    }
+
+    public static boolean isFacade(Thread thread) {
+        return ThreadInternals.attachmentOf(thread) != null;
+    }
+
+    /** Returns the virtual thread behind a facade. Any other thread is returned as it is. */
+    public static Thread behind(Thread thread) {
+        return thread != null && isFacade(thread) ? of(thread).virtual : thread;
+    }
+
+    public static boolean isAlive(Thread facade) {
+        return !of(facade).hasEnded;
+    }
+
+    public static Thread.State stateOf(Thread facade) {
+        return of(facade).hasEnded ? Thread.State.TERMINATED : behind(facade).getState();
+    }
+
+    public static void interrupt(Thread facade) {
+        behind(facade).interrupt();
+    }
+
+    public static boolean isInterrupted(Thread facade) {
+        return behind(facade).isInterrupted();
+    }
+
+    private static SimulatedThread of(Thread facade) {
+        return (SimulatedThread) ThreadInternals.attachmentOf(facade);
+    }
+
+    /** Sets the timeout of the thread that has just blocked. */
+    public static Future<?> schedule(Thread blocked, Runnable timeout, long delay, TimeUnit unit) {
+        return Simulation.schedule(unit.toNanos(delay), Simulation.process(), null, timeout);
+    }
+
+    public static void leaveUnblockingToScheduler() {}
+
+    public static void parkWhilePinned(Thread thread, boolean isTimed, long timeNs) {
+        Simulation.refuse("block in a class initialiser or below native code");
+    }
+
+    public static void pin() {
+        if (Simulation.isSimulated()) Continuation.pin();
+    }
+
+    public static void unpin() {
+        if (Simulation.isSimulated()) Continuation.unpin();
+    }
+
+    /** Returns whether the caller runs inside a class initialiser, which only the first run in a JVM does. */
+    static boolean isInitialisingClass() {
+        return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals("<clinit>")));
+    }
+}

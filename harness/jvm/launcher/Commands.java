@@ -1,0 +1,112 @@
+package fencepost.launcher;
+
+import fencepost.core.Host;
+import fencepost.core.Simulation;
+import fencepost.network.Link;
+import fencepost.network.Network;
+import java.io.IOException;
+import java.io.Writer;
+import java.lang.reflect.InvocationTargetException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.Arrays;
+
+/**
+ * Carries out the driver's commands. Each is a line of words between tabs, and takes effect at the current virtual time.
+ * Only `run` is answered. Times are in microseconds.
+ */
+final class Commands {
+    private final Path folder;
+    private final ClassLoader loader;
+    private final Writer answers;
+
+    Commands(Path folder, ClassLoader loader, Writer answers) {
+        this.folder = folder;
+        this.loader = loader;
+        this.answers = answers;
+    }
+
+    void execute(String line) throws IOException {
+        String[] words = line.split("\t", -1);
+        switch (words[0]) {
+            case "begin" -> begin(Long.parseLong(words[1]));
+            case "run" -> runUntil(nanoseconds(words[1]));
+            case "write-logs" -> writeLogs();
+            case "end" -> Simulation.end();
+            case "host" -> changeHost(Simulation.host(Integer.parseInt(words[1])), words[2], Arrays.copyOfRange(words, 3, words.length));
+            case "link" -> changeLink(Integer.parseInt(words[1]), Integer.parseInt(words[2]), words[3], words[4]);
+            default -> throw new IllegalArgumentException(line);
+        }
+    }
+
+    private void begin(long seed) {
+        StaticState.resetCounters();
+        Simulation.begin(seed, folder);
+        Network.begin();
+        Driver.takeMessages();
+    }
+
+    /** Answers with the programs' messages, and then with the time, the digest, and what has escaped, if anything. */
+    private void runUntil(long untilNs) throws IOException {
+        Simulation.runUntil(untilNs);
+        String escape = Simulation.escape() == null ? "" : Simulation.escape().replaceAll("\\s+", " ");
+        String digest = Long.toHexString(Network.current().digest());
+        answers.append(Driver.takeMessages());
+        answers.append(String.join("\t", "reached", String.valueOf(Simulation.nowNs() / 1_000), digest, escape)).append('\n');
+        answers.flush();
+    }
+
+    private void writeLogs() throws IOException {
+        for (Host host : Simulation.hosts()) {
+            byte[] log = host.takeLog();
+            if (log.length > 0) Files.write(folder.resolve(host.id + ".log"), log, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        }
+    }
+
+    private void changeHost(Host host, String change, String[] arguments) {
+        switch (change) {
+            case "start" -> start(host, arguments[0], Arrays.copyOfRange(arguments, 1, arguments.length));
+            case "kill" -> host.kill();
+            case "terminate" -> host.terminate();
+            case "pause" -> host.pause();
+            case "resume" -> host.resume();
+            case "tell" -> Driver.deliver(host, arguments[0]);
+            case "move-clock" -> host.clockOffsetNs += nanoseconds(arguments[0]);
+            case "slow-disk" -> host.disk.extraSyncNs += nanoseconds(arguments[0]);
+            case "stall-disk" -> host.disk.stalls += Integer.parseInt(arguments[0]);
+            default -> throw new IllegalArgumentException(change);
+        }
+    }
+
+    private void start(Host host, String mainClass, String[] arguments) {
+        Driver.openMailbox(host);
+        host.start(() -> callMain(mainClass, arguments), code -> Driver.addMessage("exited", host, code));
+    }
+
+    private void callMain(String mainClass, String[] arguments) {
+        try {
+            loader.loadClass(mainClass).getMethod("main", String[].class).invoke(null, (Object) arguments);
+        } catch (InvocationTargetException failure) {
+            throw new RuntimeException(failure.getCause());
+        } catch (ReflectiveOperationException missing) {
+            Simulation.escape("the program " + mainClass + " cannot be started: " + missing);
+        }
+    }
+
+    private static void changeLink(int from, int to, String change, String value) {
+        Link link = Network.current().link(from, to);
+        switch (change) {
+            case "cut" -> link.setCut(value.equals("1"));
+            case "hold" -> link.setHeld(value.equals("1"));
+            case "latency" -> link.extraLatencyNs = nanoseconds(value);
+            case "loss" -> link.lossPerMille = Integer.parseInt(value);
+            case "reset" -> Network.current().reset(from, to);
+            default -> throw new IllegalArgumentException(change);
+        }
+    }
+
+    private static long nanoseconds(String microseconds) {
+        return Long.parseLong(microseconds) * 1_000;
+    }
+}

@@ -1,0 +1,100 @@
+package fencepost.launcher;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import fencepost.core.Simulation;
+import fencepost.core.Threads;
+import fencepost.network.BlockingSocket;
+import java.io.BufferedReader;
+import java.io.BufferedWriter;
+import java.io.File;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.io.OutputStreamWriter;
+import java.io.PrintStream;
+import java.io.Writer;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URL;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * Main FOLDER CLASS_PATH [THREAD_NAME...]: runs simulations as its standard input commands, and answers on its standard
+ * output. It deletes FOLDER and exits when that input ends, or when its parent has died. See `Threads.neverStart` for the
+ * names.
+ */
+public final class Main {
+    private static final PrintStream REAL_ERRORS = System.err;
+
+    private Main() {}
+
+    @SuppressWarnings("deprecation") // the factories are the only way to replace the implementation of Socket
+    public static void main(String[] arguments) throws IOException {
+        Path folder = Path.of(arguments[0]);
+        ClassLoader loader = new ProgramLoader(urls(arguments[1]));
+        Thread.currentThread().setContextClassLoader(loader);
+        Threads.neverStart(List.of(arguments).subList(2, arguments.length));
+        Socket.setSocketImplFactory(BlockingSocket::new);
+        ServerSocket.setSocketFactory(BlockingSocket::new);
+        System.setOut(new PrintStream(new HostLog(), false, UTF_8));
+        System.setErr(System.out);
+        new Watchdog(why -> exit(folder, why)).start();
+
+        Writer answers = new BufferedWriter(new OutputStreamWriter(new FileOutputStream(FileDescriptor.out), UTF_8));
+        Commands commands = new Commands(folder.resolve("hosts"), loader, answers);
+        BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+        try {
+            for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+                Watchdog.isBusy = true;
+                commands.execute(line);
+                Watchdog.isBusy = false;
+            }
+        } catch (Throwable failure) {
+            failure.printStackTrace(REAL_ERRORS);
+            exit(folder, "the runtime failed: " + failure);
+        }
+        exit(folder, null);
+    }
+
+    private static URL[] urls(String classPath) throws IOException {
+        List<URL> urls = new ArrayList<>();
+        for (String entry : classPath.split(File.pathSeparator)) urls.add(Path.of(entry).toUri().toURL());
+        return urls.toArray(URL[]::new);
+    }
+
+    /** Ends the JVM. With a reason, that is the last line of its standard error, and the exit code is 1. */
+    private static void exit(Path folder, String why) {
+        if (why != null) REAL_ERRORS.println(why);
+        try (Stream<Path> files = Files.walk(folder)) {
+            files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
+        } catch (IOException | RuntimeException ignored) {
+            // The driver deletes the folder too.
+        }
+        Runtime.getRuntime().halt(why == null ? 0 : 1);
+    }
+
+    /** Sends what a simulated thread prints to the log of its host. */
+    private static final class HostLog extends OutputStream {
+        @Override
+        public void write(int one) {
+            write(new byte[] {(byte) one}, 0, 1);
+        }
+
+        @Override
+        public void write(byte[] bytes, int offset, int length) {
+            if (Simulation.isSimulated()) {
+                Simulation.process().host.write(bytes, offset, length);
+            } else {
+                REAL_ERRORS.write(bytes, offset, length);
+            }
+        }
+    }
+}

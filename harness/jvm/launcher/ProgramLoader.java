@@ -1,0 +1,109 @@
+package fencepost.launcher;
+
+import static java.lang.constant.ConstantDescs.CD_Object;
+import static java.lang.constant.ConstantDescs.CD_void;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassModel;
+import java.lang.classfile.ClassTransform;
+import java.lang.classfile.CodeBuilder;
+import java.lang.classfile.CodeElement;
+import java.lang.classfile.Opcode;
+import java.lang.classfile.constantpool.FieldRefEntry;
+import java.lang.classfile.constantpool.MethodRefEntry;
+import java.lang.classfile.constantpool.PoolEntry;
+import java.lang.classfile.instruction.FieldInstruction;
+import java.lang.classfile.instruction.InvokeDynamicInstruction;
+import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.constant.ClassDesc;
+import java.lang.constant.ConstantDesc;
+import java.lang.constant.DirectMethodHandleDesc;
+import java.lang.constant.DynamicCallSiteDesc;
+import java.lang.constant.MethodHandleDesc;
+import java.lang.constant.MethodTypeDesc;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.util.List;
+import java.util.Map;
+
+/** Loads the simulated programs. It redirects their calls of the few methods that the JDK's patch cannot change. */
+final class ProgramLoader extends URLClassLoader {
+    private record Target(ClassDesc owner, String method) {
+        Target(String owner, String method) {
+            this(ClassDesc.of(owner), method);
+        }
+    }
+
+    /** By the descriptor of the JDK's class, and the method's name. */
+    private static final Map<String, Target> REDIRECTED = Map.of(
+        "Ljava/lang/System;nanoTime", new Target("fencepost.core.Clocks", "readNanoTime"),
+        "Ljava/lang/System;currentTimeMillis", new Target("fencepost.core.Clocks", "readCurrentTimeMillis"),
+        "Ljava/lang/Thread;currentThread", new Target("fencepost.core.Threads", "currentThread"),
+        "Ljava/lang/management/ManagementFactory;getPlatformMBeanServer", new Target(StaticState.class.getName(), "noMBeans"));
+    private static final List<String> COUNTERS =
+        List.of("Ljava/util/concurrent/atomic/AtomicInteger;", "Ljava/util/concurrent/atomic/AtomicLong;");
+    /** The JVM does not verify these classes, so they need no stack maps. */
+    private static final ClassFile FILES = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
+
+    ProgramLoader(URL[] classPath) {
+        super(classPath, ProgramLoader.class.getClassLoader());
+    }
+
+    @Override
+    protected Class<?> findClass(String name) throws ClassNotFoundException {
+        URL url = findResource(name.replace('.', '/') + ".class");
+        if (url == null) throw new ClassNotFoundException(name);
+        try (InputStream stream = url.openStream()) {
+            byte[] bytes = redirected(stream.readAllBytes());
+            return defineClass(name, bytes, 0, bytes.length);
+        } catch (IOException failure) {
+            throw new ClassNotFoundException(name, failure);
+        }
+    }
+
+    private static byte[] redirected(byte[] original) {
+        ClassModel model = FILES.parse(original);
+        for (PoolEntry entry : model.constantPool()) {
+            boolean isCall = entry instanceof MethodRefEntry method && targetOf(method.owner().asSymbol(), method.name().stringValue()) != null;
+            if (isCall || entry instanceof FieldRefEntry field && COUNTERS.contains(field.type().stringValue())) {
+                return FILES.transformClass(model, ClassTransform.transformingMethodBodies(ProgramLoader::redirect));
+            }
+        }
+        return original;
+    }
+
+    private static Target targetOf(ClassDesc owner, String method) {
+        return REDIRECTED.get(owner.descriptorString() + method);
+    }
+
+    private static void redirect(CodeBuilder code, CodeElement element) {
+        switch (element) {
+            case InvokeInstruction call when targetOf(call.owner().asSymbol(), call.name().stringValue()) instanceof Target target ->
+                code.invokestatic(target.owner, target.method, call.typeSymbol());
+            case FieldInstruction field when field.opcode() == Opcode.PUTSTATIC && COUNTERS.contains(field.type().stringValue()) ->
+                code.dup().invokestatic(ClassDesc.of(StaticState.class.getName()), "addCounter", MethodTypeDesc.of(CD_void, CD_Object)).with(field);
+            case InvokeDynamicInstruction site -> redirectReferences(code, site);
+            default -> code.with(element);
+        }
+    }
+
+    /** A method reference such as System::nanoTime is no call, but an argument of a call site. */
+    private static void redirectReferences(CodeBuilder code, InvokeDynamicInstruction site) {
+        List<ConstantDesc> arguments = site.bootstrapArgs().stream().map(ProgramLoader::redirectReference).toList();
+        if (arguments.equals(site.bootstrapArgs())) {
+            code.with(site);
+        } else {
+            ConstantDesc[] changed = arguments.toArray(ConstantDesc[]::new);
+            code.invokedynamic(DynamicCallSiteDesc.of(site.bootstrapMethod(), site.name().stringValue(), site.typeSymbol(), changed));
+        }
+    }
+
+    private static ConstantDesc redirectReference(ConstantDesc argument) {
+        if (argument instanceof DirectMethodHandleDesc handle && targetOf(handle.owner(), handle.methodName()) instanceof Target target) {
+            return MethodHandleDesc.ofMethod(handle.kind(), target.owner, target.method, handle.invocationType());
+        }
+        return argument;
+    }
+}

@@ -1,0 +1,43 @@
+package fencepost.launcher;
+
+import java.lang.reflect.Proxy;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import javax.management.MBeanServer;
+
+/** Keeps what one run leaves in static fields from reaching the next. */
+public final class StaticState {
+    private static final List<Runnable> RESETS = new ArrayList<>();
+    /** Real MBeans would keep dead processes in memory, and all processes would share their names. */
+    private static final MBeanServer NO_MBEANS = (MBeanServer) Proxy.newProxyInstance(
+        StaticState.class.getClassLoader(),
+        new Class<?>[] {MBeanServer.class},
+        (server, method, arguments) -> {
+            if (method.getReturnType() == boolean.class) return false;
+            return method.getReturnType() == Set.class ? Set.of() : null;
+        });
+
+    private StaticState() {}
+
+    public static MBeanServer noMBeans() {
+        return NO_MBEANS;
+    }
+
+    /** Notes the first value of an atomic number in a static field. */
+    public static void addCounter(Object counter) {
+        if (counter instanceof AtomicInteger number) {
+            int first = number.get();
+            RESETS.add(() -> number.set(first));
+        } else if (counter instanceof AtomicLong number) {
+            long first = number.get();
+            RESETS.add(() -> number.set(first));
+        }
+    }
+
+    static void resetCounters() {
+        RESETS.forEach(Runnable::run);
+    }
+}

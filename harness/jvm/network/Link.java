@@ -1,0 +1,39 @@
+package fencepost.network;
+
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+
+/** The way from one host to another, and its faults. The way back is another link. */
+public final class Link {
+    final int from;
+    final int to;
+    /** This direction of each connection between the two hosts. */
+    final Set<Wire> wires = new LinkedHashSet<>();
+    boolean isCut;
+    /** Each segment takes this much longer. */
+    public long extraLatencyNs;
+    /** Of 1,000 transmissions, this many are lost and have to be repeated. */
+    public int lossPerMille;
+
+    Link(int from, int to) {
+        this.from = from;
+        this.to = to;
+    }
+
+    /** While a link is cut, its segments wait, as they would be retransmitted. */
+    public void setCut(boolean cut) {
+        boolean reopens = isCut && !cut;
+        isCut = cut;
+        if (reopens) wires.forEach(Wire::retransmit);
+    }
+
+    /** Holds or releases the segments of the connections that are open now. Later connections are not affected. */
+    public void setHeld(boolean held) {
+        wires.forEach(wire -> wire.setHeld(held));
+    }
+
+    void reset() {
+        List.copyOf(wires).forEach(Wire::reset);
+    }
+}

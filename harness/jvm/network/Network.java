@@ -1,0 +1,82 @@
+package fencepost.network;
+
+import fencepost.core.Dice;
+import fencepost.core.Simulation;
+import java.nio.ByteBuffer;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.zip.CRC32C;
+
+/** TCP in memory: the links and the listening ports of the current run, and a digest of all that was sent. */
+public final class Network {
+    private static final int FIRST_EPHEMERAL_PORT = 30_000;
+    private static final int EPHEMERAL_PORTS = 35_000;
+
+    private static Network current;
+
+    private final Map<Long, Link> links = new LinkedHashMap<>();
+    private final Map<Long, Listener> listeners = new HashMap<>();
+    private final CRC32C checksum = new CRC32C();
+    private int ephemeralPorts;
+    private int selectionKeys;
+    private long digest;
+
+    private Network() {}
+
+    /** Replaces the network of the last run. */
+    public static void begin() {
+        current = new Network();
+    }
+
+    public static Network current() {
+        return current;
+    }
+
+    /** Returns the link from one host to another. */
+    public Link link(int from, int to) {
+        return links.computeIfAbsent(pair(from, to), key -> new Link(from, to));
+    }
+
+    /** Resets every connection between two hosts, at both ends. */
+    public void reset(int one, int other) {
+        link(one, other).reset();
+        link(other, one).reset();
+    }
+
+    /** Returns a hash of every byte that was sent, with its link and its time. */
+    public long digest() {
+        return digest;
+    }
+
+    void addToDigest(Link link, byte[] bytes) {
+        checksum.reset();
+        checksum.update(ByteBuffer.wrap(bytes));
+        digest = Dice.mix(Dice.mix(Dice.mix(digest + Simulation.nowNs()) + pair(link.from, link.to)) + checksum.getValue());
+    }
+
+    Listener listenerAt(int host, int port) {
+        return listeners.get(pair(host, port));
+    }
+
+    /** Returns false if the port is taken. */
+    boolean addListener(int host, int port, Listener listener) {
+        return listeners.putIfAbsent(pair(host, port), listener) == null;
+    }
+
+    void removeListener(Listener listener) {
+        listeners.values().remove(listener);
+    }
+
+    int nextEphemeralPort() {
+        return FIRST_EPHEMERAL_PORT + ephemeralPorts++ % EPHEMERAL_PORTS;
+    }
+
+    int nextSelectionKey() {
+        return selectionKeys++;
+    }
+
+    private static long pair(int first, int second) {
+        return (long) first << 32 | second;
+    }
+}

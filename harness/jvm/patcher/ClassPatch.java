@@ -1,0 +1,222 @@
+package fencepost.patcher;
+
+import static java.lang.constant.ConstantDescs.CD_Class;
+import static java.lang.constant.ConstantDescs.CD_Object;
+import static java.lang.constant.ConstantDescs.CD_String;
+import static java.lang.constant.ConstantDescs.CD_boolean;
+import static java.lang.constant.ConstantDescs.CD_int;
+import static java.lang.constant.ConstantDescs.CD_void;
+import static java.lang.constant.ConstantDescs.MTD_void;
+
+import fencepost.patcher.Hook.Kind;
+import java.lang.classfile.AccessFlags;
+import java.lang.classfile.ClassBuilder;
+import java.lang.classfile.ClassElement;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassTransform;
+import java.lang.classfile.CodeBuilder;
+import java.lang.classfile.CodeElement;
+import java.lang.classfile.CodeModel;
+import java.lang.classfile.FieldModel;
+import java.lang.classfile.MethodModel;
+import java.lang.classfile.Opcode;
+import java.lang.classfile.TypeKind;
+import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.classfile.instruction.ReturnInstruction;
+import java.lang.constant.ClassDesc;
+import java.lang.constant.MethodTypeDesc;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+
+/** Applies the hooks to one class of the JDK, and redirects some of its calls to the runtime. */
+final class ClassPatch {
+    private static final String THREAD = "java/lang/Thread";
+    private static final ClassDesc CD_THREAD = ClassDesc.ofInternalName(THREAD);
+    /** Its salt, which comes from the clock, decides the order of Set.of and Map.of. */
+    private static final String SALTED = "java/util/ImmutableCollections";
+    private static final String START = "call of Thread.start0";
+    private static final String PARENT = "call of currentThread in a constructor of Thread";
+    private static final String SALT = "salt in ImmutableCollections";
+    private static final String PINNED_SUFFIX = "$pinned";
+
+    private final String name;
+    private final ClassDesc self;
+    private final boolean readsClock;
+    private final Consumer<String> applied;
+
+    /** `applied` is told of each of the `required` changes that is made. */
+    ClassPatch(String name, boolean readsClock, Consumer<String> applied) {
+        this.name = name;
+        this.self = ClassDesc.ofInternalName(name);
+        this.readsClock = readsClock;
+        this.applied = applied;
+    }
+
+    /** Returns the names of the changes without which the runtime would be wrong. */
+    static List<String> required() {
+        Stream<String> hooks = Hook.ALL.stream().map(ClassPatch::nameOf);
+        return Stream.of(hooks, Hook.OPENED.stream(), Stream.of(START, PARENT, SALT)).flatMap(names -> names).toList();
+    }
+
+    static boolean concerns(String name) {
+        return name.equals("java/lang/Class") || Hook.ALL.stream().anyMatch(hook -> hook.owner().equals(name));
+    }
+
+    private static String nameOf(Hook hook) {
+        return hook.owner() + "." + hook.method();
+    }
+
+    byte[] apply(byte[] original) {
+        // The JVM does not verify the classes of java.base, so they need no stack maps.
+        ClassFile files = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
+        ClassTransform members = this::changeMember;
+        return files.transformClass(files.parse(original), members.andThen(ClassTransform.endHandler(this::addMembers)));
+    }
+
+    private void addMembers(ClassBuilder type) {
+        switch (name) {
+            case THREAD -> type.withField("simulated", CD_Object, 0);
+            case "java/util/Random" -> type.withField("seededInRun", CD_int, ClassFile.ACC_PUBLIC | ClassFile.ACC_TRANSIENT);
+            // All objects have the same identity hash, which would turn the JDK's tables of classes into lists.
+            case "java/lang/Class" -> type.withMethodBody("hashCode", MethodTypeDesc.of(CD_int), ClassFile.ACC_PUBLIC, code -> code
+                .aload(0)
+                .invokevirtual(CD_Class, "getName", MethodTypeDesc.of(CD_String))
+                .invokevirtual(CD_String, "hashCode", MethodTypeDesc.of(CD_int))
+                .ireturn());
+            default -> { }
+        }
+    }
+
+    private void changeMember(ClassBuilder type, ClassElement member) {
+        switch (member) {
+            case MethodModel method -> changeMethod(type, method);
+            case FieldModel field -> type.transformField(field, (builder, part) -> {
+                if (part instanceof AccessFlags flags) {
+                    builder.withFlags(flagsOf(field.fieldName().stringValue(), flags));
+                } else {
+                    builder.with(part);
+                }
+            });
+            default -> type.with(member);
+        }
+    }
+
+    private int flagsOf(String member, AccessFlags flags) {
+        if (!Hook.OPENED.contains(name + "." + member)) return flags.flagsMask();
+        applied.accept(name + "." + member);
+        boolean isStatic = (flags.flagsMask() & ClassFile.ACC_STATIC) != 0; // a constant must stay one
+        return flags.flagsMask() & ~(ClassFile.ACC_PRIVATE | (isStatic ? 0 : ClassFile.ACC_FINAL)) | ClassFile.ACC_PUBLIC;
+    }
+
+    private void changeMethod(ClassBuilder type, MethodModel method) {
+        String methodName = method.methodName().stringValue();
+        MethodTypeDesc declared = method.methodTypeSymbol();
+        int flags = flagsOf(methodName, method.flags());
+        String signature = methodName + declared.descriptorString();
+        Hook hook = Hook.ALL.stream().filter(one -> one.fits(name, signature)).findFirst().orElse(null);
+        boolean isStatic = (flags & ClassFile.ACC_STATIC) != 0;
+        // The runtime cannot name the class VirtualThread.
+        ClassDesc receiver = name.equals("java/lang/VirtualThread") ? CD_THREAD : self;
+        MethodTypeDesc withThis = isStatic ? declared : declared.insertParameterTypes(0, receiver);
+        boolean isPinned = hook != null && hook.kind() == Kind.PINNED;
+        if (hook != null && method.code().isPresent()) applied.accept(nameOf(hook));
+        if (isPinned) {
+            type.withMethodBody(methodName, declared, flags & ~ClassFile.ACC_SYNCHRONIZED, code -> {
+                call(code, "Threads.pin", MTD_void);
+                loadAll(code, withThis);
+                code.invoke(isStatic ? Opcode.INVOKESTATIC : Opcode.INVOKEVIRTUAL, self, methodName + PINNED_SUFFIX, declared, false);
+                call(code, "Threads.unpin", MTD_void);
+                code.return_(TypeKind.from(declared.returnType()));
+            });
+        }
+        type.withMethod(isPinned ? methodName + PINNED_SUFFIX : methodName, declared, flags, builder -> method.forEach(part -> {
+            if (part instanceof CodeModel body) {
+                builder.withCode(code -> writeBody(code, methodName, body, hook, withThis));
+            } else if (!(part instanceof AccessFlags)) {
+                builder.with(part);
+            }
+        }));
+    }
+
+    private void writeBody(CodeBuilder code, String methodName, CodeModel body, Hook hook, MethodTypeDesc type) {
+        if (hook != null && hook.kind() == Kind.ALWAYS) {
+            delegate(code, hook, type);
+            return;
+        }
+        if (hook != null) writeEntry(code, hook, type);
+        for (CodeElement element : body) {
+            if (hook != null && element instanceof ReturnInstruction) writeExit(code, hook, type);
+            if (!(element instanceof InvokeInstruction call && redirect(code, methodName, call))) code.with(element);
+        }
+    }
+
+    private static void writeEntry(CodeBuilder code, Hook hook, MethodTypeDesc type) {
+        switch (hook.kind()) {
+            case IF_SIMULATED -> {
+                call(code, "Simulation.isSimulated", MethodTypeDesc.of(CD_boolean));
+                code.ifThen(block -> delegate(block, hook, type));
+            }
+            case IF_FACADE -> {
+                call(code.aload(0), "Threads.isFacade", MethodTypeDesc.of(CD_boolean, CD_THREAD));
+                code.ifThen(block -> delegate(block, hook, type));
+            }
+            case BEFORE -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
+            case ARGUMENT -> call(code.aload(0), hook.target(), unary(type.parameterType(0))).astore(0);
+            case ESCAPE -> call(code.loadConstant(hook.target()), "Simulation.refuse", MethodTypeDesc.of(CD_void, CD_String));
+            default -> { }
+        }
+    }
+
+    private static void writeExit(CodeBuilder code, Hook hook, MethodTypeDesc type) {
+        switch (hook.kind()) {
+            case AFTER -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
+            case RESULT -> call(code, hook.target(), unary(type.returnType()));
+            default -> { }
+        }
+    }
+
+    /** Writes the replacement of a call, and returns whether it has one. */
+    private boolean redirect(CodeBuilder code, String methodName, InvokeInstruction call) {
+        String called = call.owner().asInternalName() + "." + call.name();
+        boolean isClock = called.equals("java/lang/System.nanoTime") || called.equals("java/lang/System.currentTimeMillis");
+        if (isClock && name.equals(SALTED)) {
+            applied.accept(SALT);
+            code.loadConstant(1L);
+        } else if (isClock && readsClock) {
+            call(code, "Clocks." + call.name(), call.typeSymbol());
+        } else if (called.equals(THREAD + ".start0")) {
+            applied.accept(START);
+            call(code, "Threads.start", MethodTypeDesc.of(CD_void, CD_THREAD));
+        } else if (called.equals(THREAD + ".currentThread") && name.equals(THREAD) && methodName.equals("<init>")) {
+            // A new thread inherits from the facade. Otherwise it would be a daemon, as every virtual thread is.
+            applied.accept(PARENT);
+            call(code, "Threads.currentThread", call.typeSymbol());
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    private static void delegate(CodeBuilder code, Hook hook, MethodTypeDesc type) {
+        call(loadAll(code, type), hook.target(), type).return_(TypeKind.from(type.returnType()));
+    }
+
+    private static CodeBuilder call(CodeBuilder code, String target, MethodTypeDesc type) {
+        String[] parts = target.split("\\.");
+        return code.invokestatic(ClassDesc.of("fencepost.core", parts[0]), parts[1], type);
+    }
+
+    private static CodeBuilder loadAll(CodeBuilder code, MethodTypeDesc type) {
+        int slot = 0;
+        for (ClassDesc parameter : type.parameterList()) {
+            code.loadLocal(TypeKind.from(parameter), slot);
+            slot += TypeKind.from(parameter).slotSize();
+        }
+        return code;
+    }
+
+    private static MethodTypeDesc unary(ClassDesc type) {
+        return MethodTypeDesc.of(type, type);
+    }
+}

@@ -1,0 +1,100 @@
+package fencepost.patcher;
+
+import java.util.List;
+
+/**
+ * One change of a method of the JDK, after which that method calls the runtime.
+ *
+ * @param owner the internal name of the JDK's class
+ * @param method the method's name and the beginning of its descriptor; every overload that fits is changed
+ * @param target the runtime's class and static method, as in "Threads.isAlive"
+ */
+record Hook(String owner, String method, Kind kind, String target) {
+    enum Kind {
+        /** The target replaces the method. It gets `this` and the arguments. */
+        ALWAYS,
+        /** The same, but only in a simulated thread. */
+        IF_SIMULATED,
+        /** The same, but only if `this` is a Thread that simulated code has started. */
+        IF_FACADE,
+        /** The target is called first, with `this` and the arguments. */
+        BEFORE,
+        /** The target is called last, with `this` and the arguments. */
+        AFTER,
+        /** The target gets the first argument, and returns the one to use instead. */
+        ARGUMENT,
+        /** The target gets the result, and returns the one to use instead. */
+        RESULT,
+        /** A simulated thread that calls the method ends the run. The target is the words for what it tried. */
+        ESCAPE,
+        /** A simulated thread does not give way inside the method, because real threads take the same monitor. */
+        PINNED
+    }
+
+    static final List<Hook> ALL = List.of(
+        // Threads
+        new Hook("java/lang/VirtualThread", "schedule(", Kind.ALWAYS, "Threads.schedule"),
+        new Hook("java/lang/VirtualThread", "unblockVirtualThreads(", Kind.ALWAYS, "Threads.leaveUnblockingToScheduler"),
+        new Hook("java/lang/VirtualThread", "parkOnCarrierThread(", Kind.ALWAYS, "Threads.parkWhilePinned"),
+        new Hook("java/lang/Thread", "alive(", Kind.IF_FACADE, "Threads.isAlive"),
+        new Hook("java/lang/Thread", "threadState(", Kind.IF_FACADE, "Threads.stateOf"),
+        new Hook("java/lang/Thread", "interrupt(", Kind.IF_FACADE, "Threads.interrupt"),
+        new Hook("java/lang/Thread", "isInterrupted(", Kind.IF_FACADE, "Threads.isInterrupted"),
+        new Hook("java/util/concurrent/locks/LockSupport", "unpark(", Kind.ARGUMENT, "Threads.behind"),
+        new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "insert(", Kind.PINNED, null),
+        new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "remove(", Kind.PINNED, null),
+        new Hook("jdk/internal/ref/Cleaner", "add(", Kind.PINNED, null),
+        new Hook("jdk/internal/ref/Cleaner", "remove(", Kind.PINNED, null),
+        // Processes
+        new Hook("java/lang/Runtime", "exit(", Kind.IF_SIMULATED, "Processes.exit"),
+        new Hook("java/lang/Runtime", "halt(", Kind.IF_SIMULATED, "Processes.halt"),
+        new Hook("java/lang/Runtime", "addShutdownHook(", Kind.IF_SIMULATED, "Processes.addShutdownHook"),
+        new Hook("java/lang/Runtime", "removeShutdownHook(", Kind.IF_SIMULATED, "Processes.removeShutdownHook"),
+        new Hook("jdk/internal/misc/Signal", "handle(", Kind.IF_SIMULATED, "Processes.ignoreSignalHandler"),
+        new Hook("java/net/InetAddress", "getLocalHost(", Kind.IF_SIMULATED, "Processes.localHost"),
+        // Clocks. The calls of System's own two are redirected, because those methods are native.
+        new Hook("java/time/Clock", "currentInstant(", Kind.IF_SIMULATED, "Clocks.instant"),
+        // Random numbers
+        new Hook("java/lang/Enum", "hashCode(", Kind.ALWAYS, "Randomness.hashOf"),
+        new Hook("java/util/Random", "<init>()", Kind.AFTER, "Randomness.markUnseeded"),
+        new Hook("java/util/Random", "setSeed(", Kind.BEFORE, "Randomness.markSeeded"),
+        new Hook("java/util/Random", "next(", Kind.BEFORE, "Randomness.seedForThisRun"),
+        new Hook("java/util/SplittableRandom", "<init>()", Kind.AFTER, "Randomness.seed"),
+        new Hook("java/util/concurrent/ThreadLocalRandom", "nextSeed(", Kind.IF_SIMULATED, "Randomness.nextSeed"),
+        new Hook("java/security/SecureRandom", "nextBytes([B)", Kind.IF_SIMULATED, "Randomness.nextBytes"),
+        // Files
+        new Hook("java/io/File", "normalizedList(", Kind.RESULT, "Disks.sorted"),
+        new Hook("java/nio/file/Files", "newDirectoryStream(", Kind.RESULT, "Disks.sorted"),
+        new Hook("java/io/File", "lastModified(", Kind.IF_SIMULATED, "Disks.lastModified"),
+        new Hook("java/io/FileDescriptor", "sync(", Kind.IF_SIMULATED, "Disks.sync"),
+        new Hook("java/nio/MappedByteBuffer", "force(II)", Kind.IF_SIMULATED, "Disks.force"),
+        new Hook("sun/nio/ch/FileChannelImpl", "force(", Kind.IF_SIMULATED, "Disks.force"),
+        new Hook("sun/nio/ch/FileChannelImpl", "open(", Kind.RESULT, "Disks.opened"),
+        // What the runtime does not have
+        new Hook("sun/nio/ch/Net", "socket(", Kind.ESCAPE, "open a real socket"),
+        new Hook("sun/nio/ch/Net", "serverSocket(", Kind.ESCAPE, "open a real socket"),
+        new Hook("java/nio/channels/spi/AsynchronousChannelProvider", "provider(", Kind.ESCAPE, "open an asynchronous socket"),
+        new Hook("java/nio/channels/AsynchronousFileChannel", "open(", Kind.ESCAPE, "open an asynchronous file"),
+        new Hook("sun/nio/fs/AbstractWatchService", "<init>(", Kind.ESCAPE, "watch a folder"),
+        new Hook("java/lang/ProcessImpl", "start(", Kind.ESCAPE, "start a real process"),
+        new Hook("java/lang/ThreadBuilders", "newVirtualThread(", Kind.ESCAPE, "start a virtual thread of its own"));
+
+    /** The members that the runtime uses, although the JDK hides them. */
+    static final List<String> OPENED = List.of(
+        "java/lang/Thread.start0",
+        "java/lang/VirtualThread.state",
+        "java/lang/VirtualThread.BLOCKED",
+        "java/lang/VirtualThread.WAIT",
+        "java/lang/VirtualThread.TIMED_WAIT",
+        "java/lang/VirtualThread.onWaitingList",
+        "java/lang/VirtualThread.next",
+        "java/lang/VirtualThread.unblock",
+        "java/lang/VirtualThread.takeVirtualThreadListToUnblock",
+        "java/util/SplittableRandom.seed",
+        "java/util/SplittableRandom.gamma",
+        "sun/nio/ch/FileChannelImpl.path");
+
+    boolean fits(String className, String signature) {
+        return owner.equals(className) && signature.startsWith(method);
+    }
+}

@@ -1,0 +1,248 @@
+"""Starts a JVM with the runtime, and drives it. Virtual time passes only inside `run_until`.
+
+    with VirtualJvm(built_runtime(), class_path) as jvm:
+        jvm.begin(seed=7)
+        jvm.start(1, "example.Server")
+        jvm.cut(2, 1, True)
+        for message in jvm.run_until(5_000_000): ...
+
+A host is a number from 1 to 65,535. The commands are those of `launcher/Commands.java`.
+"""
+
+import contextlib
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from fencepost.harness.java.class_paths import entries_of
+from fencepost.harness.java.programs import JVM_OPTIONS
+from fencepost.harness.jvm.build import Runtime
+
+_OPTIONS = (
+    *JVM_OPTIONS,
+    "-Xms256m",
+    "-Xmx1200m",
+    "-XX:+ExitOnOutOfMemoryError",
+    "-XX:+DisplayVMOutputToStderr",
+    "-Xlog:disable",
+    "-XX:ReservedCodeCacheSize=200m",
+    "-Xshare:off",  # the shared archive has the unchanged classes
+    "-XX:+UnlockExperimentalVMOptions",
+    "-XX:hashCode=2",  # one identity hash for all objects, because the real ones would order hash tables by chance
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+    "-XX:ActiveProcessorCount=2",  # programs size their pools by it
+    "-XX:-OmitStackTraceInFastThrow",  # otherwise a compiled method throws exceptions without their messages
+    "--sun-misc-unsafe-memory-access=allow",
+    "--enable-native-access=ALL-UNNAMED",
+    "-Djdk.trackAllThreads=false",
+    "-Djava.nio.channels.spi.SelectorProvider=fencepost.network.SimulatedProvider",
+    "-Duser.timezone=UTC",
+    "-Duser.language=en",
+    "-Duser.country=US",
+)
+#: The JVM would add these to its options.
+_FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
+_EXIT_S = 10
+
+
+class Said(NamedTuple):
+    """A program has sent a text with `Driver.tell`."""
+
+    time_us: int
+    host: int
+    text: str
+
+
+class Exited(NamedTuple):
+    """A process has ended by itself."""
+
+    time_us: int
+    host: int
+    code: int
+
+
+def address_of(host: int) -> str:
+    """Return the address at which simulated programs reach a host."""
+    return f"10.0.{host >> 8}.{host & 0xFF}"
+
+
+class VirtualJvm:
+    """One JVM, which performs runs one after another. It ends with this process at the latest, and deletes its files.
+
+    never_started: parts of the names of threads that are not started, because they belong to a library's static pool.
+    options: further ones for the JVM.
+    folder: has a folder for each host, which is its disk.
+    now_us: the virtual time of the current run.
+    digest: a hash of all that the hosts have sent in it.
+    escape: why that run has ended early and cannot be trusted, or None.
+    runs: how many have begun.
+    """
+
+    def __init__(
+        self, runtime: Runtime, class_path: str, never_started: Sequence[str] = (), options: Sequence[str] = ()
+    ) -> None:
+        self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
+        self.folder = self._root / "hosts"
+        self.now_us = self.runs = 0
+        self.digest = ""
+        self.escape: str | None = None
+        self._commands: list[str] = []
+        self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `close` closes it
+        own = (f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}", *options)
+        entries = os.pathsep.join(map(str, entries_of(class_path)))
+        main = ("-cp", str(runtime.classes), "fencepost.launcher.Main", str(self._root), entries, *never_started)
+        self._process = subprocess.Popen(
+            [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *main],
+            cwd=self._root,
+            env={name: value for name, value in os.environ.items() if name not in _FOREIGN_OPTIONS},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._errors,
+            encoding="utf-8",
+            start_new_session=True,  # Ctrl-C is for the driver
+        )
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def pid(self) -> int:
+        """The id of the JVM's process."""
+        return self._process.pid
+
+    def close(self) -> None:
+        """End the JVM, and delete its files."""
+        self._process.kill()
+        with contextlib.suppress(OSError, ValueError):
+            self._process.communicate(timeout=_EXIT_S)
+        self._errors.close()
+        shutil.rmtree(self._root, ignore_errors=True)
+
+    # --- runs ---------------------------------------------------------------------------------------------------------
+
+    def begin(self, seed: int) -> None:
+        """Begin a run at time 0, with empty disks."""
+        shutil.rmtree(self.folder, ignore_errors=True)
+        self.folder.mkdir()
+        self.now_us, self.digest, self.escape = 0, "", None
+        self.runs += 1
+        self._send("begin", seed % 2**63)
+
+    def run_until(self, time_us: int) -> list[Said | Exited]:
+        """Carry out the commands so far, and let time pass. Return what happened. After an escape, nothing does."""
+        if self.escape is not None:
+            return []
+        self._send("run", time_us)
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        with contextlib.suppress(BrokenPipeError):
+            self._process.stdin.write("".join(self._commands))
+            self._process.stdin.flush()
+        self._commands.clear()
+        messages: list[Said | Exited] = []
+        for line in self._process.stdout:
+            match line.rstrip("\n").split("\t", 3):
+                case "said", at_us, host, text:
+                    messages.append(Said(int(at_us), int(host), text))
+                case "exited", at_us, host, code:
+                    messages.append(Exited(int(at_us), int(host), int(code)))
+                case "reached", at_us, digest, escape:
+                    self.now_us, self.digest, self.escape = int(at_us), digest, escape or None
+                    return messages
+        self.escape = self._last_words()
+        return messages
+
+    def _last_words(self) -> str:
+        code = self._process.wait()
+        self._errors.seek(0)
+        last = self._errors.read().decode(errors="replace").strip().rpartition("\n")[2]
+        return f"the JVM exited with code {code}{': ' if last else ''}{last:.300}"
+
+    def end(self) -> None:
+        """Kill all processes of the run. Their disks and logs stay until the next one begins."""
+        self._send("write-logs")
+        self._send("end")
+        self.run_until(self.now_us)
+
+    def log_of(self, host: int) -> list[tuple[int, str]]:
+        """Return the lines that the host's processes have printed, each with its time in microseconds."""
+        self._send("write-logs")
+        self.run_until(-1)
+        file = self.folder / f"{host}.log"
+        text = file.read_text(encoding="utf-8", errors="replace") if file.exists() else ""
+        lines = (line.partition("\t") for line in text.split("\n") if line)
+        return [(int(time_us), line) for time_us, _, line in lines]
+
+    def _send(self, *words: object) -> None:
+        line = "\t".join(map(str, words))
+        assert line.count("\t") == len(words) - 1, line
+        assert "\n" not in line, line
+        self._commands.append(f"{line}\n")
+
+    # --- hosts --------------------------------------------------------------------------------------------------------
+
+    def start(self, host: int, main_class: str, *arguments: str) -> None:
+        """Start a process. The host must have none."""
+        self._send("host", host, "start", main_class, *arguments)
+
+    def tell(self, host: int, text: str) -> None:
+        """Send a line without tabs to the host's process, which gets it from `Driver.receive`."""
+        self._send("host", host, "tell", text)
+
+    def kill(self, host: int) -> None:
+        """Send SIGKILL. Like the other signals, it does nothing to a host without a process."""
+        self._send("host", host, "kill")
+
+    def terminate(self, host: int) -> None:
+        """Send SIGTERM, which runs the shutdown hooks."""
+        self._send("host", host, "terminate")
+
+    def pause(self, host: int) -> None:
+        """Send SIGSTOP. The host still accepts connections and data."""
+        self._send("host", host, "pause")
+
+    def resume(self, host: int) -> None:
+        """Send SIGCONT."""
+        self._send("host", host, "resume")
+
+    def move_clock(self, host: int, by_us: int) -> None:
+        """Move the host's wall clock. Its monotonic clock stays."""
+        self._send("host", host, "move-clock", by_us)
+
+    def slow_disk(self, host: int, by_us: int) -> None:
+        """Make each sync take longer. A negative time takes that back."""
+        self._send("host", host, "slow-disk", by_us)
+
+    def stall_disk(self, host: int, by: int) -> None:
+        """Add a stall, or remove one with -1. No sync ends while there is one."""
+        self._send("host", host, "stall-disk", by)
+
+    # --- links, each in one direction ---------------------------------------------------------------------------------
+
+    def cut(self, source: int, destination: int, is_cut: bool) -> None:
+        """Cut or open a link. What waits at a cut is delivered afterwards, unless its sender has given up long ago."""
+        self._send("link", source, destination, "cut", int(is_cut))
+
+    def hold(self, source: int, destination: int, is_held: bool) -> None:
+        """Hold the data of the connections that are open now, or release all of it."""
+        self._send("link", source, destination, "hold", int(is_held))
+
+    def set_latency(self, source: int, destination: int, extra_us: int) -> None:
+        """Make each segment take this much longer."""
+        self._send("link", source, destination, "latency", extra_us)
+
+    def set_loss(self, source: int, destination: int, per_mille: int) -> None:
+        """Lose this share of the transmissions. TCP repeats them."""
+        self._send("link", source, destination, "loss", per_mille)
+
+    def reset(self, one: int, other: int) -> None:
+        """Reset the connections between two hosts."""
+        self._send("link", one, other, "reset", "")

@@ -1,0 +1,306 @@
+"""The runtime for virtual time: the effect of each fault on small Java programs, and what ends a run."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from fencepost.harness.jvm.build import built_runtime
+from fencepost.harness.jvm.virtual_jvm import Exited, Said, VirtualJvm, address_of
+
+pytestmark = pytest.mark.needs("jdk25")
+SERVER, CLIENT = 1, 2
+SECOND_US = 1_000_000
+
+
+def new_jvm(*options: str) -> VirtualJvm:
+    runtime = built_runtime()
+    classes = runtime.compile_program("test-programs", [Path(__file__).with_name("Programs.java")], "", "they fail")
+    return VirtualJvm(runtime, str(classes), options=options)
+
+
+@pytest.fixture(scope="module")
+def shared_jvm() -> Iterator[VirtualJvm]:
+    with new_jvm() as jvm:
+        yield jvm
+
+
+@pytest.fixture
+def jvm(shared_jvm: VirtualJvm) -> Iterator[VirtualJvm]:
+    shared_jvm.begin(1)
+    yield shared_jvm
+    escape = shared_jvm.escape
+    shared_jvm.end()
+    assert escape is None
+
+
+def until(jvm: VirtualJvm, time_s: float, host: int | None = None) -> list[tuple[float, str | int]]:
+    """Return the texts and exit codes up to this time, each with its time in tenths of a second, rounded down."""
+    messages = jvm.run_until(round(time_s * SECOND_US))
+    return [(one.time_us // 100_000 / 10, one[2]) for one in messages if host in (None, one.host)]
+
+
+def connected(jvm: VirtualJvm, client: str = "pings") -> None:
+    """Start a server and its client. The first ping is answered at 0.1 s, and the time is then 0.5 s."""
+    jvm.start(SERVER, "Programs", "echo")
+    until(jvm, 0.1)
+    jvm.start(CLIENT, "Programs", client, address_of(SERVER))
+    assert until(jvm, 0.5, CLIENT) == ([(0.1, "pong")] if client == "pings" else [])
+
+
+# --- time and chance --------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("jump_s", "clocks"), [(0, "3600 3600 3600"), (-600, "3000 3000 3600")])
+def test_an_hour_passes_and_a_jump_moves_only_the_wall_clock(jvm: VirtualJvm, jump_s: int, clocks: str) -> None:
+    jvm.start(1, "Programs", "clocks")
+    until(jvm, 1)
+    jvm.move_clock(1, jump_s * SECOND_US)
+    assert until(jvm, 4_000) == [(3_600, clocks), (3_600, 0)]
+
+
+def test_busy_loops_let_time_pass(jvm: VirtualJvm) -> None:
+    jvm.start(1, "Programs", "spins")
+    assert until(jvm, 5) == [(1.0, "done"), (1.0, 0)]
+
+
+def outcome(jvm: VirtualJvm, seed: int, program: str) -> list[Said | Exited]:
+    jvm.begin(seed)
+    jvm.start(1, "Programs", program)
+    messages = jvm.run_until(60 * SECOND_US)
+    jvm.end()
+    assert messages[-1][1:] == (1, 0)
+    return messages
+
+
+@pytest.mark.parametrize("program", ["draws", "monitors"])
+def test_a_seed_repeats_as_the_first_run_of_a_jvm_and_as_a_later_one(shared_jvm: VirtualJvm, program: str) -> None:
+    with new_jvm() as fresh:
+        first, other, again = (outcome(fresh, seed, program) for seed in (5, 6, 5))
+    assert first == again == outcome(shared_jvm, 5, program) != other
+
+
+def test_every_source_of_random_numbers_follows_the_seed(shared_jvm: VirtualJvm) -> None:
+    (numbers, fixed, _), (other_numbers, other_fixed, _) = (outcome(shared_jvm, seed, "draws") for seed in (5, 6))
+    assert not set(str(numbers[2]).split()).intersection(str(other_numbers[2]).split())
+    assert fixed[2] == other_fixed[2]
+
+
+def test_pools_monitors_and_interrupts_work(shared_jvm: VirtualJvm) -> None:
+    interrupted, order, _ = outcome(shared_jvm, 1, "monitors")
+    assert (interrupted[2], "".join(sorted(str(order[2])))) == ("interrupted", "abcdefghijklmnopqrst")
+
+
+# --- processes --------------------------------------------------------------------------------------------------------
+
+
+def test_a_kill_runs_neither_hooks_nor_finally_blocks(jvm: VirtualJvm) -> None:
+    jvm.start(1, "Programs", "ticks")
+    assert until(jvm, 1.5) == [(1, "tick")]
+    jvm.kill(1)
+    assert until(jvm, 10) == []
+
+
+def test_sigterm_runs_the_hooks(jvm: VirtualJvm) -> None:
+    jvm.start(1, "Programs", "ticks")
+    until(jvm, 1.5)
+    jvm.terminate(1)
+    assert until(jvm, 10) == [(1.5, "hook"), (1.5, 143)]
+
+
+def test_a_pause_stops_only_its_process(jvm: VirtualJvm) -> None:
+    for host in (1, 2):
+        jvm.start(host, "Programs", "ticks")
+    until(jvm, 0.5)
+    jvm.pause(1)
+    assert [message.host for message in jvm.run_until(3_500_000)] == [2, 2, 2]
+    jvm.resume(1)
+    assert until(jvm, 5, 1) == [(3.5, "tick"), (4.5, "tick")]
+
+
+@pytest.mark.parametrize(("is_daemon", "exit_s"), [("true", 0), ("false", 5)])
+def test_a_process_ends_with_its_last_thread_that_is_no_daemon(jvm: VirtualJvm, is_daemon: str, exit_s: int) -> None:
+    jvm.start(1, "Programs", "leaves-a-thread", is_daemon)
+    assert until(jvm, 10) == [(exit_s, 0)]
+
+
+def test_an_uncaught_exception_is_logged_on_its_host(jvm: VirtualJvm) -> None:
+    until(jvm, 2)
+    jvm.start(1, "Programs", "throws")
+    assert until(jvm, 3) == [(2, 1)]
+    time_us, line = jvm.log_of(1)[0]
+    assert (time_us // SECOND_US, line.endswith("on purpose"), jvm.log_of(2)) == (2, True, [])
+
+
+# --- the network ------------------------------------------------------------------------------------------------------
+
+
+def test_a_port_without_a_server_refuses(jvm: VirtualJvm) -> None:
+    jvm.start(CLIENT, "Programs", "pings", address_of(SERVER))
+    assert until(jvm, 1) == [(0, "Connection refused"), (0, 0)]
+
+
+@pytest.mark.parametrize(("link", "during"), [((CLIENT, SERVER), []), ((SERVER, CLIENT), [(1.1, "got")])])
+def test_a_cut_stops_one_direction_until_it_ends(jvm: VirtualJvm, link: tuple[int, int], during: list[object]) -> None:
+    connected(jvm)
+    jvm.cut(*link, True)
+    assert until(jvm, 10) == during
+    jvm.cut(*link, False)
+    assert [text for _, text in until(jvm, 10.3, CLIENT)] == ["pong"]
+
+
+@pytest.mark.parametrize(("fault", "arrives"), [("cut", ["Connection reset"]), ("hold", ["got", "closed"])])
+def test_only_a_hold_delivers_what_its_sender_has_given_up(jvm: VirtualJvm, fault: str, arrives: list[str]) -> None:
+    connected(jvm, "sends-once")
+    getattr(jvm, fault)(CLIENT, SERVER, True)
+    jvm.tell(CLIENT, "send")
+    assert until(jvm, 10) == [(1.0, "SocketTimeoutException"), (1.0, 0)]
+    getattr(jvm, fault)(CLIENT, SERVER, False)
+    assert [text for _, text in until(jvm, 11)] == arrives
+
+
+def test_a_hold_spares_later_connections(jvm: VirtualJvm) -> None:
+    jvm.hold(CLIENT, SERVER, True)
+    connected(jvm)
+
+
+def test_a_slow_link_delays(jvm: VirtualJvm) -> None:
+    connected(jvm)
+    jvm.set_latency(SERVER, CLIENT, 700_000)
+    assert until(jvm, 2) == [(1.1, "got"), (1.8, "pong")]
+
+
+def test_lost_segments_arrive_later(jvm: VirtualJvm) -> None:
+    connected(jvm)
+    jvm.set_loss(CLIENT, SERVER, 500)
+    assert 0 < len(until(jvm, 100, CLIENT)) < 90
+
+
+def test_a_reset_reaches_both_ends(jvm: VirtualJvm) -> None:
+    connected(jvm)
+    jvm.reset(SERVER, CLIENT)
+    assert until(jvm, 2) == [(0.5, "Connection reset"), (1.1, "Broken pipe"), (1.1, 0)]
+
+
+def test_a_kill_closes_the_connections_and_frees_the_port(jvm: VirtualJvm) -> None:
+    connected(jvm)
+    jvm.kill(SERVER)
+    jvm.start(SERVER, "Programs", "echo")
+    assert until(jvm, 2) == [(1.1, "closed"), (1.1, 0)]
+    jvm.start(CLIENT, "Programs", "pings", address_of(SERVER))
+    assert until(jvm, 2.5) == [(2, "got"), (2, "pong")]
+
+
+def test_a_paused_server_gets_its_data_afterwards(jvm: VirtualJvm) -> None:
+    connected(jvm)
+    jvm.pause(SERVER)
+    assert until(jvm, 5) == []
+    jvm.resume(SERVER)
+    assert until(jvm, 5.5) == [(5, "got"), (5, "pong")]
+
+
+def test_the_digest_covers_the_times_of_all_that_is_sent(shared_jvm: VirtualJvm) -> None:
+    digests = []
+    for latency_us in (0, 1, 0):
+        shared_jvm.begin(1)
+        shared_jvm.set_latency(CLIENT, SERVER, latency_us)
+        connected(shared_jvm)
+        digests.append(shared_jvm.digest)
+        shared_jvm.end()
+    assert digests[0] == digests[2] != digests[1]
+
+
+# --- disks ------------------------------------------------------------------------------------------------------------
+
+
+def disk(jvm: VirtualJvm) -> Path:
+    (jvm.folder / "1").mkdir()
+    return jvm.folder / "1"
+
+
+def test_a_slow_disk_delays_each_sync(jvm: VirtualJvm) -> None:
+    jvm.slow_disk(1, 2 * SECOND_US)
+    jvm.start(1, "Programs", "syncs", str(disk(jvm)))
+    assert until(jvm, 10) == [(2, "forced"), (4, "synced"), (4, 0)]
+
+
+def test_a_stalled_disk_ends_no_sync(jvm: VirtualJvm) -> None:
+    jvm.stall_disk(1, 1)
+    jvm.start(1, "Programs", "syncs", str(disk(jvm)))
+    assert until(jvm, 10) == []
+    jvm.stall_disk(1, -1)
+    assert until(jvm, 20) == [(10, "forced"), (10, "synced"), (10, 0)]
+
+
+def test_a_kill_releases_the_locks_of_files(jvm: VirtualJvm) -> None:
+    file = str(disk(jvm) / "lock")
+    for time_s in (1, 2):
+        jvm.start(1, "Programs", "locks", file)
+        assert until(jvm, time_s) == [(time_s - 1, "true")]
+        jvm.kill(1)
+
+
+# --- what ends a run --------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("program", "tried"),
+    [
+        ("udp", "open a real socket"),
+        ("outside", "connect to /192.0.2.1:7, which is outside of the simulation"),
+        ("process", "start a real process"),
+        ("common-pool", "use the common ForkJoinPool, which all processes would share"),
+        ("virtual-thread", "start a virtual thread of its own"),
+        ("initialiser", "block in a class initialiser or below native code"),
+        ("asynchronous", "open an asynchronous socket"),
+        ("harmless", None),
+    ],
+)
+def test_what_would_escape_ends_the_run_and_is_named(program: str, tried: str | None) -> None:
+    with new_jvm() as jvm:
+        jvm.begin(1)
+        jvm.start(1, "Programs", program)
+        jvm.run_until(SECOND_US)
+        assert jvm.escape == (tried and f"thread main of node 1 tried to {tried}")
+
+
+def test_a_step_that_never_ends_is_named() -> None:
+    with new_jvm("-Dfencepost.longestStepS=2") as jvm:
+        jvm.begin(1)
+        jvm.start(1, "Programs", "never-blocks")
+        jvm.run_until(SECOND_US)
+        assert jvm.escape == "the JVM exited with code 1: thread main of node 1 has run for 2 s without blocking"
+
+
+def test_the_jvm_and_its_folder_end_with_a_killed_driver(tmp_path: Path) -> None:
+    program = """
+from test_virtual_jvm import new_jvm
+jvm = new_jvm()
+jvm.begin(1)
+jvm.run_until(1)
+print(jvm.pid, flush=True)
+jvm.start(1, "Programs", "never-blocks")
+jvm.run_until(1_000_000)
+"""
+    variables = os.environ | {"TMPDIR": str(tmp_path)}
+    with subprocess.Popen(
+        [sys.executable, "-c", program], cwd=Path(__file__).parent, env=variables, stdout=subprocess.PIPE
+    ) as driver:
+        assert driver.stdout is not None
+        pid = int(driver.stdout.readline())
+        assert list(tmp_path.iterdir())
+        driver.send_signal(signal.SIGKILL)
+    deadline_s = time.monotonic() + 60
+    while is_running(pid) and time.monotonic() < deadline_s:
+        time.sleep(0.1)
+    assert (is_running(pid), list(tmp_path.iterdir())) == (False, [])
+
+
+def is_running(pid: int) -> bool:
+    state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True).stdout
+    return state.strip()[:1] not in ("", "Z")
