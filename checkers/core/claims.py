@@ -133,6 +133,8 @@ class Count(StrEnum):
     LOST = "lost"
     #: Waived: lost in a way that Kafka's guarantees or `--allow` accept.
     EXPECTED_LOSSES = "expected_losses"
+    #: Those of them that were sent with acks=0 or acks=1. No invariant promises these records.
+    WEAK_LOSSES = "weak_losses"
     #: The log had it until retention or DeleteRecords removed it; or a commit, until a tombstone did.
     EXPIRED = "expired"
     #: Waived: no client could read it at the end, for example because its topic was deleted.
@@ -276,6 +278,26 @@ class Claim:
         return waived
 
     @property
+    def is_of_committed_data(self) -> bool:
+        """Whether this is the cluster's invariant about records or commits, which only a loss of them breaks."""
+        return self.kind in OF_COMMITTED_DATA and not self.subject
+
+    @property
+    def weak_losses(self) -> int:
+        """The lost records with acks=0 or acks=1 that are tolerated. Results before 0.9 have only their reason."""
+        return self.counts[Count.WEAK_LOSSES] or self.losses["weak-acks"]
+
+    @property
+    def promised_losses(self) -> int:
+        """The other tolerated losses of records or commits."""
+        return self.counts[Count.EXPECTED_LOSSES] - self.weak_losses
+
+    @property
+    def checked_data(self) -> int:
+        """The acknowledged records or commits whose fate is known, without the `weak_losses`."""
+        return self.counts[Count.ACKNOWLEDGED] - self.counts[Count.NOT_READ] - self.weak_losses
+
+    @property
     def status(self) -> Status:
         """Whether the claim has held, was violated, was waived or is open.
 
@@ -296,9 +318,9 @@ class Claim:
             return Outcome.VIOLATED
         if self.status == Status.OPEN or (self.by_design and self.kind == ClaimKind.RECOVERY):
             return Outcome.NOT_CHECKED
-        if self.by_design or self.counts[Count.EXPECTED_LOSSES]:
+        if self.promised_losses or (self.by_design and not self.is_of_committed_data):
             return Outcome.LOST_BY_DESIGN
-        has_no_data = self.kind in OF_COMMITTED_DATA and self.counts[Count.ACKNOWLEDGED] == self.counts[Count.NOT_READ]
+        has_no_data = self.kind in OF_COMMITTED_DATA and not self.checked_data
         is_untried = self.status == Status.WAIVED or has_no_data or self.counts.get(Count.CHALLENGES) == 0
         return Outcome.NOT_TRIED if is_untried or self.counts[Count.UNREACHED_LEADERS] else Outcome.HELD
 

@@ -56,7 +56,7 @@ RETRY_DUPLICATE = Reason(
 WEAK_ACKS = Reason(
     "weak-acks",
     "the producer used acks=0 or acks=1",
-    "A hand-written produce with `acks=0` or `acks=1` did not wait for replication.",
+    "A produce with `acks=0` or `acks=1` did not wait for replication.",
     is_by_design=True,
 )
 READ_UNCOMMITTED = Reason(

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.guarantees.operations import OperationReader
+from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.plurals import count
 
@@ -30,7 +31,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
         reads = reader.final_reads_after(key, send)
         lacking = [asked for asked, read in reads if record not in contents[read.index] and not _is_held_back(read)]
         if record in lost:
-            claim.count_loss(lost[record])
+            _count_loss(claim, send, lost[record])
         elif any(reader.why_absent(key, send, asked) is None for asked in lacking):
             unexplained[key] = unexplained.get(key, 0) + 1
         elif (key, record) in read_back:
@@ -40,13 +41,19 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
         else:
             # No read has it, for a known reason: for example a loss by design, retention or a deleted topic.
             if absence.fate == Count.EXPECTED_LOSSES and absence.reason is not None:
-                claim.count_loss(absence.reason.name)
+                _count_loss(claim, send, absence.reason.name)
             else:
                 claim.count(absence.fate)
             if absence.reason is not None:
                 claim.waive(absence.reason.name)
     for key, number in unexplained.items():
         yield f"the final read of {key} lacks {count(number, 'acknowledged record')}, and nothing explains that"
+
+
+def _count_loss(claim: Claim, send: Send, reason: str | None) -> None:
+    claim.count_loss(reason)
+    if reason is not None and send.acks in (0, 1):
+        claim.count(Count.WEAK_LOSSES)
 
 
 def _is_held_back(read: ev.FinalRead) -> bool:

@@ -4,7 +4,8 @@ Example: a commit of orders-0 is acknowledged. The final read of its group answe
 accounts for the commit, so the claim stays open.
 
 This guards against a checker that passes because it has compared nothing. Until the counts balance, the claim that no
-commit is lost stays open. A commit is *waived* if there is a known reason why no final read followed it.
+commit is lost stays open. A commit is *waived* if there is a known reason why no final read followed it,
+and no other fetch has returned it.
 """
 
 from collections.abc import Callable, Iterator
@@ -49,6 +50,8 @@ class CommitBalance:
         self._losses: dict[int, str | None] = {}
         #: (the index of a commit's `ok`, partition) -> the tombstone behind which a final read has found it
         self._tombstones: dict[tuple[int, str], ev.Tombstone] = {}
+        #: The commits that any fetch has returned, perhaps before their acknowledgement.
+        self._fetched: list[Commit] = []
         #: The groups whose final read has timed out.
         self._timed_out: set[str] = set()
 
@@ -73,10 +76,11 @@ class CommitBalance:
             self._compared[group, partition] = max(invocation.index, self._compared.get((group, partition), 0))
 
     def returned(self, fetch: Fetch, found: Commit) -> None:
-        """Note which commit a final read has returned.
+        """Note which commit a fetch has returned.
 
-        Earlier commits that a tombstone has deleted are marked as such, so that they do not count as read back.
+        After a final read, earlier commits that a tombstone has deleted are marked as such.
         """
+        self._fetched.append(found)
         if not isinstance(fetch.invocation, ev.FinalOffsets):
             return
         tombstone: ev.Tombstone | None = None
@@ -103,6 +107,7 @@ class CommitBalance:
         is_deleted: whether a partition's topic may have been deleted since the event with that index.
         """
         unexplained: dict[str, str] = {}
+        fetched = {commit.ok for commit in self._fetched}
         for commit in self._commits:
             # Each partition that no later final read has shown -> why not, or None if nothing explains that.
             reasons: dict[str, Reason | None] = {}
@@ -114,6 +119,8 @@ class CommitBalance:
                 claim.count_loss(self._losses[commit.answer])
             elif missing := [partition for partition, reason in reasons.items() if reason is None]:
                 unexplained.setdefault(commit.group, missing[0])
+            elif commit.answer in fetched:
+                claim.count(Count.READ_BACK)
             elif reason := next(iter(reasons.values()), None):
                 claim.count(Count.NOT_READ)
                 claim.waive(reason.name)

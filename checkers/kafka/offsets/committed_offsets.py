@@ -240,6 +240,10 @@ class CommittedOffsets(BaseChecker):
         def is_deleted(partition: str, since: int) -> bool:
             return self.state.may_be_deleted(topic_of(partition), since)
 
+        # No fetch notices such a loss if a later commit replaces the offset first, or if none follows.
+        for commit in self._kafka.all_commits():
+            if commit.ok is not None and (loss := commit.loss) is not None and loss.excused:
+                self._balance.lost(commit.ok, loss.cause.reason or LOST_WITH_LOG)
         for sentence in self._balance.settle(self.claim_of(READABLE), is_deleted):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()

@@ -96,6 +96,10 @@ class KafkaStore:
                 missing.append(partition)
         return missing
 
+    def all_commits(self) -> Iterator[Commit]:
+        """Yield every accepted commit of every partition."""
+        return (commit for commits in self._commits.values() for commit in commits)
+
     def fetches(self, invocation: ev.OffsetFetch, answer: ev.OffsetFetch) -> Iterator[Fetch]:
         """Yield the parts of an answer that came from a coordinator."""
         if not answer.is_from_coordinator:

@@ -9,6 +9,7 @@ VALID: 24 runs with 588 faults
   epoch fencing          held for controller and leader epochs; not tried: no stale broker epoch arrived
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 
 from fencepost.checkers.core.claims import (
@@ -26,7 +27,7 @@ from fencepost.checkers.core.claims import (
 from fencepost.checkers.policy import causes
 from fencepost.checkers.suite.accounts import MAIN_EPOCHS
 from fencepost.harness.results.terminal.screen import Screen, Shown
-from fencepost.harness.results.terminal.untried import operations_advice, why_unchallenged
+from fencepost.harness.results.terminal.untried import why_unchallenged
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.plurals import count
 
@@ -134,8 +135,8 @@ def why_untried(claim: Claim, has_faults: bool, in_pytest: bool = False) -> str 
         return _waiver_reasons(claim) or "nothing to compare"
     if claim.kind in OF_COMMITTED_DATA and not claim.counts[Count.ACKNOWLEDGED]:
         return f"none was acknowledged to {'your program' if is_of_program(claim) else 'a client of Fencepost itself'}"
-    if claim.kind in OF_COMMITTED_DATA and claim.counts[Count.ACKNOWLEDGED] == claim.counts[Count.NOT_READ]:
-        return "none could be read back"
+    if claim.kind in OF_COMMITTED_DATA and not claim.checked_data:
+        return "none with acks=all was read back" if claim.weak_losses else "none could be read back"
     if claim.kind == ClaimKind.TRANSACTIONS and not (claim.counts[Count.COMMITTED] or claim.counts[Count.ABORTED]):
         return "no transaction was counted as committed or aborted"
     if claim.counts[Count.UNREACHED_LEADERS]:
@@ -152,9 +153,7 @@ def _waiver_reasons(claim: Claim) -> str:
 def _was_challenged(claim: Claim, has_faults: bool) -> bool:
     # None means that this claim does not count its challenges. Then any fault is taken as one.
     challenges = claim.counts.get(Count.CHALLENGES)
-    return bool(
-        challenges or claim.by_design or claim.counts[Count.EXPECTED_LOSSES] or (has_faults and challenges is None)
-    )
+    return bool(challenges or claim.outcome == Outcome.LOST_BY_DESIGN or (has_faults and challenges is None))
 
 
 def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simulated: bool = False) -> str:
@@ -167,9 +166,9 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simu
     if is_simulated and claim.kind in OF_COMMITTED_DATA:
         return _data_words(claim, has_faults, in_pytest)
     if claim.status == Status.WAIVED and not claim.counts[Count.ACKNOWLEDGED]:
-        return f"not tried: {_waiver_reasons(claim) or 'nothing to compare' + operations_advice(claim, in_pytest)}"
+        return f"not tried: {_waiver_reasons(claim) or 'nothing to compare'}"
     words = _held_words(claim, is_simulated)
-    if claim.by_design and not claim.counts[Count.EXPECTED_LOSSES] and not is_of_program(claim):
+    if claim.by_design and not claim.is_of_committed_data and not is_of_program(claim):
         words = f"{words}; {_ONLY_BY_DESIGN}" if claim.counts[Count.ACKNOWLEDGED] else _ONLY_BY_DESIGN
     if allowed := claim.waivers[causes.ALLOWED.name]:
         words += f", {count(allowed, 'finding')} allowed"
@@ -177,44 +176,46 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simu
         return words
     if is_of_program(claim) or claim.kind == ClaimKind.USER_RULE:
         return f"{words}; not tried under a fault"
-    if in_pytest and claim.kind == ClaimKind.COMMITTED_OFFSETS and not claim.counts[Count.ACKNOWLEDGED]:
-        return words + operations_advice(claim, in_pytest)
+    if claim.is_of_committed_data and not claim.counts[Count.ACKNOWLEDGED]:
+        return words
     untried = f"not tried: {why_unchallenged(claim, in_pytest)}"
     return f"{words}; {untried}" if claim.counts[Count.ACKNOWLEDGED] else untried
 
 
 def _data_words(claim: Claim, has_faults: bool, in_pytest: bool) -> str:
-    """Say how many records or commits were lost, and how many that should still exist were not read back."""
-    counts = claim.counts
-    if not counts[Count.ACKNOWLEDGED]:
-        untried = f"not tried: none was acknowledged to a client{operations_advice(claim, in_pytest)}"
-        return _ONLY_BY_DESIGN if claim.by_design else untried
-    checked, lost = counts[Count.ACKNOWLEDGED] - counts[Count.NOT_READ], counts[Count.EXPECTED_LOSSES]
-    things = count(checked, "commit" if claim.kind == ClaimKind.COMMITTED_OFFSETS else "record")
-    if lost:
-        words = f"{lost:,} of {things} lost by design"
-    elif claim.by_design:
-        words = f"none of {things} is missing, but see `by design`"
-    elif why := why_untried(claim, has_faults, in_pytest):
-        words = f"{things} kept; not tried: {why}" if checked else f"not tried: {why}"
-    else:
-        words = f"held: none of {things} was lost"
-    unread = counts[Count.NOT_READ] - claim.waivers[causes.DELETED_TOPIC.name]
-    reasons = _why_unread(claim)
-    why = f"because {reasons[0]}" if len(reasons) == 1 else f"for {count(len(reasons), 'reason')}"
-    return f"{words}; {unread:,} more not checked, {why}" if unread > 0 and checked else words
+    """Say how many of the promised records or commits were lost."""
+    if not claim.counts[Count.ACKNOWLEDGED]:
+        return "not tried: none was acknowledged to a client"
+    things = count(claim.checked_data, _noun(claim))
+    if claim.promised_losses:
+        return f"{claim.promised_losses:,} of {things} lost by design"
+    if why := why_untried(claim, has_faults, in_pytest):
+        return f"{things} kept; not tried: {why}" if claim.checked_data else f"not tried: {why}"
+    return f"held: none of {things} was lost"
 
 
-def _why_unread(claim: Claim) -> list[str]:
-    return [causes.reason_words(reason) for reason in claim.waivers if reason != causes.DELETED_TOPIC.name]
+def _noun(claim: Claim) -> str:
+    return "commit" if claim.kind == ClaimKind.COMMITTED_OFFSETS else "record"
+
+
+def unread_lines(claims: Iterable[Claim]) -> list[str]:
+    """Return one line on the records and commits that should exist and were not read back, or no line."""
+    amounts, reasons = [], Counter[str]()
+    for claim in claims:
+        unread = claim.counts[Count.NOT_READ] - claim.waivers[causes.DELETED_TOPIC.name]
+        if claim.is_of_committed_data and unread > 0:
+            amounts.append(count(unread, _noun(claim)))
+            reasons += claim.waivers - claim.losses
+    del reasons[causes.DELETED_TOPIC.name]
+    mostly = "mostly " if len(reasons) > 1 else ""
+    why = "".join(f", {mostly}because {causes.reason_words(reason)}" for reason, _ in reasons.most_common(1))
+    return [joined(amounts) + why] if amounts else []
 
 
 def details_of(claim: Claim) -> str:
     """Return the figures behind the words for a simulation's claim, or nothing if the words have them all."""
     if claim.kind in OF_COMMITTED_DATA and (acknowledged := claim.counts[Count.ACKNOWLEDGED]):
-        reasons = _why_unread(claim)
-        why = f"; not checked because {joined(reasons, 'or')}" if len(reasons) > 1 else ""
-        return f"of all {acknowledged:,} acknowledged: {_balance_words(claim)}{why}"
+        return f"of all {acknowledged:,} acknowledged: {_balance_words(claim)}"
     if claim.kind == ClaimKind.EPOCH_FENCING and any(claim.stale_requests.values()):
         return _refusals_words(claim)
     if claim.kind in (ClaimKind.METADATA_CONSISTENCY, ClaimKind.SHARE_GROUPS) and claim.comparisons:
@@ -287,7 +288,8 @@ def _balance_words(claim: Claim) -> str:
     behind_tombstone = counts[Count.EXPIRED] if claim.kind == ClaimKind.COMMITTED_OFFSETS else 0
     parts = {
         "lost": counts[Count.LOST],
-        "lost by design": counts[Count.EXPECTED_LOSSES],
+        "lost by design": claim.promised_losses,
+        "not promised": claim.weak_losses,
         "expired": counts[Count.EXPIRED] - behind_tombstone,
         "deleted": with_topic + behind_tombstone,
         "not read": counts[Count.NOT_READ] - with_topic - too_late,

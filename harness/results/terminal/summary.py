@@ -49,7 +49,7 @@ class Summary:
     """What some runs have shown together.
 
     tolerated: the reason of each finding that is no violation. A simulation's claims have those themselves.
-    in_pytest: advice names the arguments of the marker and the strategies.
+    in_pytest: advice names the arguments of the marker.
     """
 
     def __init__(
@@ -126,6 +126,11 @@ class Summary:
         return [f"{self.losses.removeprefix('; ').removesuffix(' by design')}, for {len(lines)} reasons; see --verbose"]
 
     @property
+    def unread(self) -> list[str]:
+        """A line on the records and commits of a simulation that could not be read back, if there are any."""
+        return guarantees.unread_lines(self.claims) if self.is_of_simulation else []
+
+    @property
     def notes(self) -> list[str]:
         """The same as notes, for JUnit and for pytest's warnings."""
         return [
@@ -142,13 +147,15 @@ class Summary:
         width = max([_TITLE, *(len(one.title) for one in shown)])
         for one in shown:
             screen.heading(f"  {one.title:<{width}}  {one.line(screen.verbose)}", hang=_TITLE + 4)
+        screen.listed("not checked", self.unread)
         screen.listed("plugin", plugin_lines(self.claims))
         screen.listed("patch", patch_lines(self.claims))
 
     def lines(self) -> list[str]:
         """Return the summary as plain lines, for a JUnit report."""
         shown = self._without_library(verbose=True, asked=())
-        return [self.size + self.losses, *(f"{one.title}: {one.line(verbose=True)}" for one in shown), *self.notes]
+        lines = [f"{one.title}: {one.line(verbose=True)}" for one in shown]
+        return [self.size + self.losses, *lines, *(f"not checked: {line}" for line in self.unread), *self.notes]
 
     def _without_library(self, verbose: bool, asked: Collection[ClaimKind]) -> list[Guarantee]:
         shown = self.guarantees(verbose, asked)

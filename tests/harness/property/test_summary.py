@@ -57,7 +57,7 @@ def test_only_a_share_of_the_examples_may_test_nothing(tmp_path: Path) -> None:
     [
         ({"controllers": 1}, "1s", "not tried: one controller; use controllers=3"),
         ({"mode": "zk", "brokers": 1}, "3s", "not tried: one broker; use brokers=3"),
-        ({"controllers": 3}, None, 'not tried: no failover; use kinds=["pause"]'),
+        ({"controllers": 3}, None, "not tried: no failover\n"),
         ({"controllers": 3}, "1s", "held through 1 failover"),
     ],
     indirect=["cluster"],

@@ -54,7 +54,7 @@ class Outage:
     key: the topic-partition; None for the controller.
     ended: False if the outage lasted to the end of the run.
     fault: the kind of the fault that caused it, or else the step of a procedure, such as "step 2 (restart 1)". None if
-        no fault was active at the nodes involved, and no step had begun.
+        no fault has hit the nodes involved, and no step had begun.
     setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
     until_back: in a procedure, too few replicas ran for a write, so no failover could end it.
     """
@@ -132,12 +132,15 @@ def _observed(
             unexplained_us -= max(0, min(outage.until_us, stall.last.time_us) - max(outage.from_us, at_us))
             at_us = max(at_us, outage.until_us)
         if unexplained_us > usual_us and stall.last.time_us - stall.from_us >= shortest_us:
-            cause = _fault_of(stall, timeline, reach) or _last_step(timeline, stall.first.index)
+            cause = _cause_of(stall, timeline, reach)
             yield Outage(CLIENTS, stall.key, stall.from_us, stall.last.time_us, ended=True, fault=cause, setting=None)
 
 
-def _fault_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | None:
-    """Return the kind of a fault during a stall: at a replica or the client, or else at another server."""
+def _cause_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | None:
+    """Return the kind of a fault during a stall: at a replica or the client, or else at another server.
+
+    Without one, return a procedure's last step, or else the latest fault before the stall.
+    """
     header, began = timeline.header, stall.first.index
     replicas = timeline.replicas(stall.key).at(began) if stall.key else {}
     nodes: list[int | None] = [*sorted(replicas, key=lambda node: not replicas[node].leads)]
@@ -149,7 +152,8 @@ def _fault_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | No
             reach.move_to(index, time_us)
             if kind := reach.fault_at(needed, time_us):
                 return kind
-    return None
+    reach.move_to(began, stall.from_us)
+    return _last_step(timeline, began) or reach.latest_fault_at(nodes) or reach.latest_fault_at(header.servers)
 
 
 def _last_step(timeline: Timeline, index: int) -> str | None:
@@ -475,9 +479,10 @@ class _Observer:
             # The latest obstacle counts. Example: writes wait for a replica to leave the ISR, which is then too small.
             outage.setting = outage.setting if setting == _LOADING else self._with_value(setting, key)
         elif service in self._served:
+            nodes = list(nodes)
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
-            fault = fault or _last_step(self._timeline, self._index)
+            fault = fault or _last_step(self._timeline, self._index) or self._reach.latest_fault_at(nodes)
             self._open[service] = Outage(
                 what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides
             )

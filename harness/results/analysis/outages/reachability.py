@@ -109,6 +109,12 @@ class Reachability:
                     return next((fault for fault in reversed(active) if not _only_delays(fault)), active[0]).f
         return None
 
+    def latest_fault_at(self, nodes: Iterable[int | None]) -> str | None:
+        """Return the kind of the latest fault so far at one of the nodes, even if it has ended."""
+        faults = (fault for node in nodes if node is not None for fault, _ in self._faults.get(node, ()))
+        earlier = [fault for fault in faults if fault.index <= self._index]
+        return max(earlier, key=lambda fault: (not _only_delays(fault), fault.index)).f if earlier else None
+
 
 def _only_delays(fault: Injected) -> bool:
     return bool(fault.latency_us or fault.delay_us or fault.loss_per_mille or fault.period_us)

@@ -135,7 +135,9 @@ def _card(title: str, parts: Sequence[Guarantee]) -> dict[str, Any]:
         "title": title,
         "status": status,
         "evidence": [line.removeprefix(f"{status}: ") for line in lines],
-        "checked": f"Checked by {count(len(rules), 'rule')}" if rules and status != "not tried" else "",
+        "checked": f"Checked by {count(len(rules), 'rule')}"
+        if rules and status not in ("not tried", "not checked")
+        else "",
     }
 
 
@@ -185,7 +187,8 @@ def _untried(overview: Overview, claims: Sequence[Claim]) -> dict[str, Any]:
     has_faults = guarantees.faults_in(claims) > 0
     settled = [claim for claim in guarantees.leading(claims) if claim.status in (Status.HELD, Status.WAIVED)]
     lines = [f"{claim.title}: {why}" for claim in settled if (why := guarantees.why_untried(claim, has_faults))]
-    lines += [f"not checked: {phrase}" for phrase in [*overview.not_checked, *guarantees.notable_skips(claims)]]
+    skipped = [*Summary(claims).unread, *overview.not_checked, *guarantees.notable_skips(claims)]
+    lines += [f"not checked: {phrase}" for phrase in skipped]
     untested = overview.untested or {}
     lists = {
         "Kinds of fault that were never injected": list(untested.get("faults", ())),

@@ -259,8 +259,7 @@ def test_an_unstable_fetch_may_lag_but_not_invent_an_offset() -> None:
     assert "CommittedOffsetReadable" in history.rules()
 
 
-@pytest.mark.parametrize("asked", [True, False])
-def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bool) -> None:
+def with_lost_commit(asked: bool) -> Offsets:
     """The record is in orders-0 here, so that an unclean election in this history can lose it."""
     history = Offsets(isr=(1, 2))
     history.leads(1, 0, (1, 2))
@@ -298,8 +297,22 @@ def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bo
         history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
     history.elects_uncleanly(3)
     history.leads(3, 1, (3,))
+    return history
+
+
+@pytest.mark.parametrize("asked", [True, False])
+def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bool) -> None:
+    history = with_lost_commit(asked)
     history.fetches(-1, epoch=1)
     assert ("CommittedOffsetReadable" in history.rules()) is not asked
+
+
+def test_a_lost_commit_is_counted_although_no_fetch_has_missed_it() -> None:
+    history = with_lost_commit(asked=True)
+    history.writes(3, 1, "d", role="leader")
+    history.reaches(3, 1, 1, (3,))
+    (result,) = (result for result in history.results() if result.checker == "committed-offsets")
+    assert result.claims[0].counts == {"expected_losses": 1}
 
 
 @pytest.mark.parametrize(
@@ -462,3 +475,14 @@ def test_a_commit_behind_a_tombstone_is_not_counted_as_read_back() -> None:
     history.fetches(7, f="final-offsets")
     (result,) = (result for result in history.results() if result.checker == "committed-offsets")
     assert result.claims[0].counts == {"expired": 1, "read_back": 1}
+
+
+def test_a_commit_that_any_fetch_has_returned_is_read_back() -> None:
+    history = Offsets()
+    history.commits(5, 30)
+    history.fetches(5)
+    tombstone = {"of": KEY, "partition": HOME, "record_offset": 31, "why": "offsets"}
+    history.observe("offset-deleted", 1, GROUP, tombstone, coordinator_epoch=4)
+    history.fetches(-1, f="final-offsets")
+    (result,) = (result for result in history.results() if result.checker == "committed-offsets")
+    assert result.claims[0].counts == {"read_back": 1}

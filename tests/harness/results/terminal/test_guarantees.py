@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import Counter
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,7 +11,8 @@ from command_line import in_process
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
 from fencepost.checkers.suite.registry import find_rule
-from fencepost.harness.results.terminal.guarantees import OF_ACLS_AND_SESSIONS, claim_words, notable_skips
+from fencepost.harness.results.terminal.guarantees import OF_ACLS_AND_SESSIONS, claim_words, notable_skips, unread_lines
+from fencepost.harness.results.terminal.totals import by_design_lines
 from fencepost.histories.seen_epochs import QUORUM
 from fencepost.model.cluster.message_epochs import refused_epoch
 from fencepost.model.protocol.raft import EndQuorumEpochRequest, RaftFetchRequest
@@ -46,6 +48,50 @@ def test_a_total_loss_has_its_balance() -> None:
         claim.count_loss("last-replica-standing")
         claim.waive("last-replica-standing")
     assert claim_words(claim, has_faults=True) == "10 written, 0 read back, 10 lost by design"
+
+
+def records(read_back: int, lost: dict[str, int], weak: int = 0, unread: dict[str, int] | None = None) -> Claim:
+    claim = Claim(ClaimKind.ACKNOWLEDGED_RECORDS, confirmed=1, losses=Counter(lost), by_design=Counter(lost))
+    claim.waivers = Counter(lost) + Counter(unread)
+    counts = {
+        Count.READ_BACK: read_back,
+        Count.EXPECTED_LOSSES: sum(lost.values()),
+        Count.NOT_READ: Counter(unread).total(),
+    }
+    claim.counts.update(
+        counts | {Count.ACKNOWLEDGED: sum(counts.values()), Count.WEAK_LOSSES: weak, Count.CHALLENGES: 1}
+    )
+    return claim
+
+
+@pytest.mark.parametrize(
+    ("claim", "words", "outcome"),
+    [
+        (records(5, {"weak-acks": 2}, weak=2), "held: none of 5 records was lost", "held"),
+        (records(5, {"weak-acks": 2}), "held: none of 5 records was lost", "held"),
+        (records(5, {"last-replica-standing": 3}, weak=2), "1 of 6 records lost by design", "lost-by-design"),
+        (records(0, {"weak-acks": 2}, weak=2), "not tried: none with acks=all was read back", "not-tried"),
+    ],
+)
+def test_an_invariant_has_only_the_losses_of_promised_records(claim: Claim, words: str, outcome: str) -> None:
+    assert (claim_words(claim, has_faults=True, is_simulated=True), claim.outcome) == (words, outcome)
+    assert by_design_lines([claim])[0].startswith(f"{claim.losses.total()} records: ")
+
+
+def test_unread_records_get_one_line_with_their_main_reason() -> None:
+    unread = {"deleted-topic": 9, "outside-the-core": 3}
+    assert unread_lines([records(5, {"weak-acks": 7}, 7, unread)]) == ["3 records, because a fault kept a node down"]
+    unread["after-final-read"] = 1
+    assert unread_lines([records(5, {}, 0, unread)]) == ["4 records, mostly because a fault kept a node down"]
+    assert unread_lines([records(5, {}, 0, {"deleted-topic": 9})]) == []
+
+
+def test_downtime_is_credited_to_a_fault_that_has_ended(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    options = ("--fault", "power-loss brokers at 5s for 2s", "--producer-property", "acks=all", "--duration", "10s")
+    out = in_process(monkeypatch, capsys)("run", *options, "--store", tmp_path, "--verbose")[1]
+    assert ("(power-loss" in out, "(no fault)" in out) == (True, False)
 
 
 def test_the_balance_says_which_records_came_after_the_final_read() -> None:
