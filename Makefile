@@ -13,7 +13,7 @@ SKIPPED := $(VENV)/skipped-tests.txt
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign quick test test-slow slow-list test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs site pictures lock clean
+.PHONY: help campaign quick test test-slow slow-list test-latest conformance conformance-all lint format soak soak-all soak-examples soak-tests soak-seeds bench docs transcripts site pictures lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds each of KRaft and ZooKeeper, under a minute)"
@@ -30,6 +30,7 @@ help:
 	@echo "make soak-all   the same with 20000 histories, 2000 seeds, and all of what soak only samples (hours)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
+	@echo "make transcripts  renew the output of the deterministic commands in the README and the manual"
 	@echo "make site       build the manual as a site in build/site, and check its links"
 	@echo "make pictures   draw the manual's terminal recording and screenshots again (needs Chromium)"
 	@echo "make lock       lock new dependencies in requirements/ and keep the others; UPGRADE=1 renews all"
@@ -106,6 +107,9 @@ bench: $(VENV)/.installed-dev
 
 docs: $(VENV)/.installed-dev
 	$(BIN)/python -m docs.generate docs/reference
+
+transcripts: $(VENV)/.installed-dev
+	$(BIN)/python -m docs.transcripts
 
 site: $(VENV)/.installed-site
 	$(BIN)/python -m docs.build_site

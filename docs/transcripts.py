@@ -1,17 +1,19 @@
-"""`python -m docs.transcripts PAGE...` follows pages as a reader would, and renews the output that they show.
+"""`python -m docs.transcripts [PAGE...]` follows pages as a reader would, and renews the output that they show.
 
 It goes through the fenced blocks of a page, in a new folder that has a copy of `examples/`:
 
 - In a `console` block, each line with `$` is run, and must print what is below it. `...` stands for an omission, and
   white space does not matter. An omission may not hide "not tried". The exit code must fit the verdict that is shown.
-- A command with fixed input, such as a history or a named schedule, must print the same numbers too, because the page
-  explains them. Generated faults and real time give other numbers with each version or run. There the page teaches
-  that something happened, so a count may change, but must not drop to zero.
+- A deterministic command must print the same numbers too, except for the time that it took. In real time the page only
+  teaches that something happened, so a count may change, but must not drop to zero.
+- In the README and the tutorials, each line of an `sh` block is run too, and must succeed or find a violation.
+  `NOT_RUN` has the exceptions.
 - If the text before a block ends with a file's name and a colon, the block is that file. A `diff` block changes it.
 - Other blocks are not run.
 
-The tests call `follow`. The command also rewrites the page: it fills in an empty output, and renews one in which only
-numbers have changed. Other differences are printed, and so is a count that has dropped to zero.
+The tests call `follow`. The command also rewrites the page: it fills in an empty output, and renews the numbers and the
+labelled lines of another. It prints a changed verdict, any other difference, and a count that has dropped to zero.
+Without a page, it renews the deterministic output of all pages, which changes with what seeds generate.
 """
 
 import os
@@ -30,8 +32,12 @@ _STEP = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 _NUMBER = r"\d+(?:[.,:]\d+)*"
 #: A number, with the next word if that may be a noun whose plural depends on it.
 _QUANTITY = re.compile(rf"({_NUMBER})(?: ([a-z]{{3,}}))?")
-#: The numbers of these commands depend on real time, or on what a seed generates.
-_VARIES = re.compile(r"\b(?:exec|client|real|campaign|shrink|hunt|pytest|sh)\b|--seed\b")
+#: The numbers of these commands depend on real time, on a client library's release, or on Hypothesis.
+_VARIES = re.compile(r"(?<![\w./-])(?:exec|client|real|pytest|sh)(?![\w./-])|--time-limit\b")
+#: The real time that a command has taken.
+_ELAPSED = re.compile(r"\b\d+:\d\d\b")
+#: A line with its indented continuations, and its label.
+_ENTRY = re.compile(r"^(?: {0,2}(\S.*?)(?=:|  |$))?.*\n(?: {3,}.*\n)*", re.MULTILINE)
 #: A number after this is the name of something, so 0 is as good as any other.
 _BEFORE_NAME = re.compile(r"(?:\b(?:instance|broker|offset|epoch|seed)\s+|-)\Z")
 #: The command itself decides how many runs there are, and the page is about how many scenarios pass.
@@ -39,7 +45,25 @@ _TOTAL = re.compile(r"^VALID: \d+ run|\d+ of \d+ scenario")
 _NOT_TRIED = re.compile(r"not\s+tried")
 #: Variables that change what Python, pytest or Fencepost does. A reader has only those that the page sets.
 _SETTING = re.compile(r"(?:_?PYTHON|_?PYTEST|HYPOTHESIS|FENCEPOST|KAFKA)\w*|CI|\w+_COLOR")
+#: In place of the output of an `sh` block.
+_UNSHOWN = "(nothing)"
+_OMISSION = "  ...\n"
 _EXIT_CODES = {"VALID": 0, "INVALID": 1, "UNKNOWN": 2}
+
+#: A reader follows these from top to bottom.
+GUIDED = (ROOT / "README.md", *sorted((ROOT / "docs").glob("*/tutorial.md")))
+_INSTALLS = "it installs from a package index; tests/project/test_installation.py does that"
+#: The beginning of each line of their `sh` blocks that is not run, and why.
+NOT_RUN = {
+    "make campaign": "it installs into the checkout; the README's first `console` block has its first command",
+    "make test": "it runs these tests",
+    ". .venv/bin/activate": "the commands get that PATH anyway",
+    "python3 -m venv": _INSTALLS,
+    "pip install": _INSTALLS,
+    "mkdir ../": "the page is followed in a new folder anyway",
+    "fencepost bugs replay MISSED-VOTERS --kafka-code": "it needs a JDK and Maven, as tests/harness/kafka_code does",
+    "fencepost exec --init -- java": "it needs the reader's own service",
+}
 
 #: Runs a command line in a folder, and returns its exit code and output.
 Shell = Callable[[str, Path], tuple[int, str]]
@@ -57,7 +81,9 @@ class Step(NamedTuple):
     @property
     def is_as_shown(self) -> bool:
         """Whether the output matches, and no omission hides "not tried"."""
-        return self.matches and len(_NOT_TRIED.findall(self.output)) <= len(_NOT_TRIED.findall(self.shown))
+        if self.shown == _UNSHOWN:
+            return self.code in (_EXIT_CODES["VALID"], _EXIT_CODES["INVALID"])
+        return self.matches and not _hides_untried(self.shown, self.output)
 
     @property
     def matches(self) -> bool:
@@ -66,12 +92,18 @@ class Step(NamedTuple):
         renewed = with_numbers_of(self.output, self.shown)
         if not fits or renewed is None:
             return False
-        return _teaches_the_same(self.shown, renewed) if _VARIES.search(self.command) else renewed == self.shown
+        if _VARIES.search(self.command):
+            return _teaches_the_same(self.shown, renewed)
+        return _ELAPSED.sub("", renewed) == _ELAPSED.sub("", self.shown)
 
     def report(self) -> str:
         return (
             f"$ {self.command}\nThe page shows:\n{self.shown}\nIt printed, with exit code {self.code}:\n{self.output}"
         )
+
+
+def _hides_untried(shown: str, output: str) -> bool:
+    return len(_NOT_TRIED.findall(output)) > len(_NOT_TRIED.findall(shown))
 
 
 def with_numbers_of(output: str, shown: str) -> str | None:
@@ -90,6 +122,25 @@ def with_numbers_of(output: str, shown: str) -> str | None:
         return None
     quantities = iter(found.groups())
     return _QUANTITY.sub(lambda _: " ".join(next(quantities).split()), shown)
+
+
+def _with_lines_of(output: str, shown: str) -> str | None:
+    """Return the lines of the output whose labels are shown, or that say "not tried", with omissions for the others.
+
+    None if the verdict has changed, or if the page quotes a part of an omitted line.
+    """
+    entries = list(_ENTRY.finditer(shown))
+    if output.split()[:1] != shown.split()[:1] or any(one[1] == "..." != one[0].strip() for one in entries):
+        return None
+    lines: list[str] = []
+    for entry in _ENTRY.finditer(output):
+        same = [one[0] for one in entries if one[1] == entry[1]]
+        kept = [one for one in same if not _hides_untried(one, entry[0])]
+        if same or _NOT_TRIED.search(entry[0]):
+            lines.append(next(filter(None, (with_numbers_of(entry[0], one) for one in kept)), entry[0]))
+        elif lines[-1:] != [_OMISSION]:
+            lines.append(_OMISSION)
+    return "".join(lines)
 
 
 def _teaches_the_same(shown: str, renewed: str) -> bool:
@@ -131,6 +182,10 @@ def follow(page: Path, folder: Path, shell: Shell = in_shell, section: str = "")
                     folder = top / step[1][3:] if step[1].startswith("cd examples/") else folder / step[1][3:]
                 else:
                     yield Step(step[1], step[2], step.span(2), *shell(step[1], folder))
+        elif language == "sh" and page in GUIDED:
+            for line in content.splitlines():
+                if not line.startswith(tuple(NOT_RUN)):
+                    yield Step(line, _UNSHOWN, block.span(), *shell(line, folder))
         elif name and language == "diff":
             (folder / name).write_text(_patched((folder / name).read_text(), content))
         elif name:
@@ -147,22 +202,50 @@ def _patched(source: str, diff: str) -> str:
     return source
 
 
-def renew(page: Path) -> bool:
+def renew(page: Path, only_deterministic: bool = False) -> bool:
     """Rewrite the outputs of a page, and return whether all could be renewed."""
     text, is_renewed = page.read_text(encoding="utf-8"), True
     with tempfile.TemporaryDirectory() as folder:
-        steps = list(follow(page, Path(folder)))
+        steps = list(follow(page.resolve(), Path(folder)))
     for step in reversed(steps):
-        new = (with_numbers_of(step.output, step.shown) if step.shown else step.output) or step.shown
-        if step._replace(shown=new).is_as_shown and (not step.shown or _teaches_the_same(step.shown, new)):
-            text = text[: step.span[0]] + new + text[step.span[1] :]
-        else:
+        if step.is_as_shown and (only_deterministic or not _VARIES.search(step.command) or step.shown == _UNSHOWN):
+            continue
+        if (new := _renewed(step)) is None:
             print(f"{page}: {step.report()}")
             is_renewed = False
+        else:
+            text = text[: step.span[0]] + new + text[step.span[1] :]
     page.write_text(text, encoding="utf-8")
     return is_renewed
 
 
+def _renewed(step: Step) -> str | None:
+    """Return what the page should show for a step, or None if its author must decide that."""
+    new = with_numbers_of(step.output, step.shown) if step.shown else step.output
+    if new is None or _hides_untried(new, step.output):
+        new = _with_lines_of(step.output, step.shown)
+        print(f"other words, so read the text around it: {step.command}", file=sys.stderr)
+    elif step.shown and not _teaches_the_same(step.shown, new):
+        return None
+    return new if new is not None and step._replace(shown=new).is_as_shown else None
+
+
+def deterministic_pages() -> list[Path]:
+    """Return the pages on which a `console` block has a deterministic command of Fencepost, and none needs a JVM."""
+    found = []
+    for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))):
+        blocks = [block[3] for block in _BLOCK.finditer(page.read_text(encoding="utf-8")) if block[2] == "console"]
+        commands = [step[1] for block in blocks for step in _STEP.finditer(block)]
+        is_exact = any("fencepost " in command and not _VARIES.search(command) for command in commands)
+        if is_exact and not any("fencepost real " in command for command in commands):
+            found.append(page)
+    return found
+
+
 if __name__ == "__main__":
-    failed = [name for name in sys.argv[1:] if not renew(Path(name))]
+    named = [Path(name) for name in sys.argv[1:]]
+    failed = []
+    for one in named or deterministic_pages():
+        print(os.path.relpath(one), file=sys.stderr)
+        failed += [] if renew(one, only_deterministic=not named) else [one]
     sys.exit(bool(failed))

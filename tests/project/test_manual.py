@@ -66,9 +66,24 @@ def test_what_counts_as_the_shown_output(command: str, shown: str, code: int, is
         ("VALID: 2 runs, not tried; instance 1 stopped", False),
     ],
 )
-def test_generated_runs_may_have_other_counts_but_must_show_the_same(output: str, is_as_shown: bool) -> None:
+def test_runs_in_real_time_may_have_other_counts_but_must_show_the_same(output: str, is_as_shown: bool) -> None:
     shown = "VALID: 2 runs, 9 elections; instance 1 stopped\n"
-    assert Step("fencepost campaign --runs 2", shown, (0, 0), 0, output).is_as_shown == is_as_shown
+    assert Step("fencepost exec --runs 2", shown, (0, 0), 0, output).is_as_shown == is_as_shown
+    assert not Step("fencepost campaign --runs 2", shown, (0, 0), 0, output).is_as_shown
+
+
+def test_the_time_that_a_deterministic_command_took_may_differ() -> None:
+    assert Step("fencepost campaign", "2 seeds in 0:17\n", (0, 0), 0, "2 seeds in 1:06").is_as_shown
+
+
+def test_a_labelled_line_is_renewed_but_a_verdict_is_not(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    block = "```console\n$ printf 'VALID: 3 runs\\n  one  held for a\\n  two  held\\n'\n{}  ...\n```\n"
+    page.write_text(block.format("VALID: 3 runs\n  one  held for b\n       and c\n  gone  held\n"))
+    assert renew(page)
+    assert page.read_text() == block.format("VALID: 3 runs\n  one  held for a\n")
+    page.write_text(block.format("INVALID: 3 runs\n"))
+    assert not renew(page)
 
 
 @pytest.mark.parametrize(("shown", "is_as_shown"), [("VALID ...\n", False), ("VALID ... not tried ...\n", True)])

@@ -1,5 +1,6 @@
 """Every `console` block of the manual prints what its page shows. `python -m docs.transcripts PAGE` renews a page."""
 
+import re
 import shlex
 from pathlib import Path
 
@@ -9,7 +10,7 @@ from documents import assert_as_shown
 from examples_budget import spread
 from locations import ROOT
 
-from docs.transcripts import follow
+from docs.transcripts import GUIDED, NOT_RUN, follow
 
 #: Pages, or sections of them, whose commands are quick, and can run in the test's process.
 QUICK = {
@@ -26,7 +27,9 @@ SHOWING = [
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
     if "```console" in page.read_text(encoding="utf-8")
 ]
-OTHERS = [page for page in SHOWING if page != REAL and QUICK.get(page) != ""]
+#: CI follows these whole. The tutorial for services takes minutes of real time, and is left to `make soak`.
+IN_CI = [page.relative_to(ROOT).as_posix() for page in GUIDED if page.parent.name != "applications"]
+OTHERS = [page for page in SHOWING if page not in (REAL, *IN_CI) and QUICK.get(page) != ""]
 #: These wait in real time. `make soak` follows two of them, and `make soak-all` all.
 WAITING = [page for page in OTHERS if page.startswith("docs/applications/") and "tutorial" not in page]
 
@@ -43,6 +46,22 @@ def test_quick_commands_print_what_is_shown(
         return code, output
 
     assert_as_shown(follow(ROOT / page, tmp_path, in_this_process, QUICK[page]))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("page", IN_CI)
+def test_the_commands_of_a_guided_page_work_in_their_order(page: str, tmp_path: Path) -> None:
+    assert_as_shown(follow(ROOT / page, tmp_path))
+
+
+def test_each_command_of_a_guided_page_is_run_or_has_a_reason(tmp_path: Path) -> None:
+    left_out = []
+    for number, page in enumerate(GUIDED):
+        (folder := tmp_path / str(number)).mkdir()
+        run = [step.command for step in follow(page, folder, lambda _command, _folder: (0, ""))]
+        blocks = re.findall(r"^```(?:sh|bash|shell)\n(.*?)^```", page.read_text(encoding="utf-8"), re.M | re.S)
+        left_out += [line for block in blocks for line in block.splitlines() if line not in run]
+    assert {next((start for start in NOT_RUN if line.startswith(start)), line) for line in left_out} == set(NOT_RUN)
 
 
 @pytest.mark.soak
