@@ -207,6 +207,8 @@ class Header(_TypedObject):
     final_offsets: Mapping[str, Sequence[str]] | None = None
     #: Whether a final read is repeated if a write was acknowledged after it began. Not so in earlier releases.
     repeats_final_reads: bool = False
+    #: Whether the heal closes the clients' connections to lost processes and failed nodes. Not so in earlier releases.
+    closes_dead_connections: bool = False
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()

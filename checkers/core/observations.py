@@ -44,3 +44,10 @@ def weak_settings(header: Header, acks: int, own: Mapping[str, str] | None = Non
     settings = {**header.properties, **header.topic_config, **(own or {})}
     weak = {"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}
     return [f"{name}={value}" for name, value in weak.items() if str(settings.get(name, "")).lower() == value]
+
+
+def has_known_timing(header: Header) -> bool:
+    """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
+    settings = {**header.properties, **header.zookeeper_properties}
+    has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
+    return "group-member-expired" in (header.observations or ()) and bool(header.recovery_us) and not has_work

@@ -290,10 +290,3 @@ def metadata_spread_us(header: Header) -> int:
     """
     fetch_us = header.timing.get("raft_max_fetch_wait_us", 0) if header.controllers else 0
     return max(300_000, 2 * fetch_us + 200_000)
-
-
-def has_known_timing(header: Header) -> bool:
-    """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
-    settings = {**header.properties, **header.zookeeper_properties}
-    has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
-    return "group-member-expired" in (header.observations or ()) and bool(header.recovery_us) and not has_work

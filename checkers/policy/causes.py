@@ -198,6 +198,11 @@ NOT_OBSERVED = Reason(
     "the history lacks the evidence",
     "The history lacks what the rule compares, such as the partitions of a pipeline's worker.",
 )
+OTHER_RULE = Reason(
+    "left-to-other-rule",
+    "another rule checks that",
+    "The rule does not know the condition of that error. Those of groups, transactions or the quorum check it.",
+)
 NO_FINAL_READ = Reason(
     "no-final-read", "nobody read it at the end", "The workload has no final read of that partition or group."
 )
@@ -255,6 +260,7 @@ REASONS = (
     NOT_YET_DUE,
     DELETED_TOPIC,
     NOT_OBSERVED,
+    OTHER_RULE,
     PRODUCER_EXPIRED,
     EXPIRED,
     STARTED_OVER,

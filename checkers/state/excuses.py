@@ -1,13 +1,14 @@
 """The exceptions to the rules of the four invariants and of recovery. Each function yields those of one kind.
 
-A checker first finds a breach, and then passes them to `BaseChecker.is_excused`. A docstring's first line is its row in
+A checker first finds a breach, and then passes them to `BaseChecker.is_excused`. The docstring of each is its row in
 the reference.
 """
 
 from collections.abc import Iterable, Iterator
 
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.excuses import END_OF_RUN, End, Excuse
+from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Subject
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -15,6 +16,7 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import TimingName
 from fencepost.histories.partition_names import topic_id_of, topic_of
 
@@ -25,6 +27,40 @@ _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
     "log_initial_task_delay_us",
     "log_flush_start_offset_checkpoint_interval_us",
 )
+
+
+def recent_fault(about: Subject, until_us: int, since: int = 0) -> Excuses:
+    """A fault on a needed node explains an error, a disruption or a delay, until the nodes have had time to recover."""
+    yield Excuse(causes.POSTPONED, about, since, End(time_us=until_us))
+
+
+def not_yet_due(about: Subject, since: Event, until_us: int) -> Excuses:
+    """Work that takes time, such as a rebalance or the spread of a change, need not be done until its limit."""
+    yield Excuse(causes.NOT_YET_DUE, about, since.index, End(time_us=until_us))
+
+
+def tight_timing(state: SharedState, has_slack: bool = True) -> Excuses:
+    """With simulated work, or a timeout too close to its heartbeat interval, even a healthy node can be late."""
+    if not (has_slack and has_known_timing(state.timeline.header)):
+        yield Excuse(causes.TIGHT_TIMING, WHOLE_CLUSTER, 0, END_OF_RUN)
+
+
+def left_to_other_rule(about: Subject, request: Event) -> Excuses:
+    """A listed error whose condition another rule checks is not judged again."""
+    yield Excuse(causes.OTHER_RULE, about, request.index, END_OF_RUN)
+
+
+def stale_client(about: Subject, failure: Event) -> Excuses:
+    """A client may ask a former leader or controller, until a failure has told it so."""
+    yield Excuse(causes.NOT_YET_DUE, about, 0, End(failure.index))
+
+
+def pending_offsets(state: SharedState, group: str, timeout: Event) -> Excuses:
+    """A fetch of a group's offsets may wait while a transaction is open in its log. NoHangingTransaction ends that."""
+    home = state.metadata.home(OFFSETS_TOPIC, group)
+    for record in state.transaction_logs.open_at_end() if state.timeline.all(ev.TxnOffsetsAccepted, key=group) else ():
+        if record.partition.key == home:
+            yield Excuse(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
 
 
 def deleted_topic(state: SharedState, name: str) -> Excuses:

@@ -120,12 +120,6 @@ class Timeline(EventIndex):
         claim = next(claims, None)
         return claim is not None and self.rollback_after(claim.index) is None
 
-    def open_join(self, group: str, member: str) -> ev.GroupRequest | None:
-        """Return a classic member's JoinGroup, unless its next request shows that the response has arrived."""
-        requests = (one for one in self.earlier(NOW, ev.GroupRequest, key=group) if one.member == member)
-        last = next((one for one in requests if one.api in ("join", "sync", "heartbeat")), None)
-        return last if last is not None and last.api == "join" else None
-
     def successor(self, node: int, before: int = NOW) -> ev.ControllerClaimed | ev.MigrationClaimed | None:
         """If a node was a controller and another had taken over since, return the latest takeover."""
         # A claim is a node's announcement that it is the controller. In a migration, the quorum and ZooKeeper count

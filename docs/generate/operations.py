@@ -32,7 +32,7 @@ cluster can refuse, such as a topic with more replicas than brokers, is sent and
 _UNTESTED = """\
 Hand-written produces, transactions and polls are `asked`. The verdict is UNKNOWN if
 
-- none of the produces succeeded,
+- none of the produces succeeded, or none of the polls,
 - none of the transactions that send wrote a record, or
 - no worker of a pipeline committed an output.
 

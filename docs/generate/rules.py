@@ -1,6 +1,7 @@
 """Generates `rules.md` from the registry of rules, the checkers' docstrings and the policy."""
 
 from importlib import import_module
+from inspect import isfunction
 
 from docs.generate.markdown import body, page
 from docs.generate.rule_notes import Note, all_notes
@@ -18,9 +19,10 @@ from fencepost.checkers.core.rule import (
 )
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
-from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Allowance
+from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Refusal
 from fencepost.checkers.policy.causes import REASONS, WAIVERS
 from fencepost.checkers.policy.policy import STEPS
+from fencepost.checkers.state import excuses
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 from fencepost.histories.vocabulary import OPERATIONS, KafkaOperation
 
@@ -63,6 +65,13 @@ def render() -> str:
         "The rules of applications and client libraries count for the pipeline or role that they check.",
         "\n".join(f"- **{kind.words}**: {', '.join(names)}" for kind in ClaimKind if (names := _rules_of(kind))),
         *sections,
+        "## Exceptions",
+        "A breach that one of these covers is counted as not checked. Each concerns one object, and has an end:",
+        "\n".join(
+            f"- {function.__doc__}"
+            for name, function in vars(excuses).items()
+            if isfunction(function) and function.__module__ == excuses.__name__ and not name.startswith("_")
+        ),
         "## Losses by design",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
@@ -115,14 +124,15 @@ def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
     return [part for part in (*parts, *(f"*In this section:* {limit}" for limit in limits)) if part]
 
 
-def _exceptions(allowances: tuple[Allowance, ...]) -> str:
+def _exceptions(refusals: tuple[Refusal, ...]) -> str:
     """Return a list of the errors that NoFalseRefusal allows, each with its operations and its condition."""
     items = []
-    for errors, applies, operations, may_last in allowances:
+    for errors, applies, operations, may_last in refusals:
         names = [f"`{f}`" for f, kind in OPERATIONS.items() if issubclass(kind, operations)]
         only = "" if operations is KafkaOperation else f" for {', '.join(names)}"
-        lasting = "; this may last" if may_last else ""
-        items.append(f"- {applies.__doc__} ({', '.join(errors)}{only}{lasting})")
+        lasting = "" if may_last else "; this must not last"
+        condition = applies.__doc__ if applies else "Not checked, because other rules check their conditions"
+        items.append(f"- {condition} ({', '.join(errors)}{only}{lasting})")
     return "\n".join(items)
 
 

@@ -233,6 +233,7 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
     generation: int = -1
     topics: Sequence[str] | None = None
     protocols: Sequence[str] | None = None
+    assignor: str | None = None
     regex: str | None = None
     owned: Sequence[str] | None = None
     session_timeout_us: int | None = None

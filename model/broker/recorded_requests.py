@@ -134,6 +134,7 @@ def _consumer_heartbeat(request: ConsumerGroupHeartbeatRequest) -> _Fields:
         generation=request.member_epoch,
         topics=None if request.topics is None else list(request.topics),
         regex=request.regex,
+        assignor=request.assignor,
         owned=None if request.owned is None else _names(request.owned),
         rebalance_timeout_us=request.rebalance_timeout_us,
         sequence=request.sequence,

@@ -6,7 +6,7 @@ sockets. This module has the faults that affect all connections of a node or a l
 of a process.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from heapq import heappush
 from typing import Any
 
@@ -172,6 +172,14 @@ class Network:
                 connection.stream = None
             elif connection.server is node and connection.alive and closes_sockets:
                 connection.transmit(TO_CLIENT, (END, None))
+
+    def close_dead(self, clients: Collection[int], failed: Collection[int]) -> None:
+        """Close the connections of these clients on which no response can come: to a lost process or a failed node."""
+        for connection in list(self._connections.values()):
+            server = connection.server
+            is_dead = connection.opened_us >= 0 and connection.server_incarnation != server.incarnation
+            if connection.alive and connection.client.node_id in clients and (is_dead or server.node_id in failed):
+                connection.abort()
 
     def heal(self, isolated: Sequence[int] = ()) -> None:
         """Undo all cuts, packet loss, delays and holds, except the cuts around the `isolated` nodes."""

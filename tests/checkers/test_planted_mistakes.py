@@ -9,6 +9,7 @@ from stated_invariants import unreported_counterexamples
 from fencepost.checkers.invariants import STATEMENTS
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.bug_reproductions import scenario_from_data
+from fencepost.harness.simulation.spec.spec import RunSpec
 
 Data = dict[str, Any]
 PARTITION = {"topic": "orders", "partition": 0}
@@ -16,6 +17,7 @@ CREATION = {"f": "create-topic", "key": "orders", "partitions": -1, "replication
 WRITE = {"f": "produce", **PARTITION, "count": 1, "acks": -1, "idempotent": False}
 FETCH = {"f": "fetch-offsets", "group": "billing", "partitions": ["orders-0"], "require_stable": False}
 DENY = {"f": "create-acl", "key": "topic:orders", "operation": "WRITE", "permission": "DENY"}
+POLL = {"f": "poll", "group": "billing", "topics": ["orders"], "protocol": "classic", "times": 50, "every": "500ms"}
 ONE_COORDINATOR = {"offsets.topic.num.partitions": "1"}
 
 
@@ -82,6 +84,17 @@ CASES = {
         )
         for mode in ("zk", "migration")
     },
+    "a join never completes beside a dead coordinator": Case(
+        "NoLastingFailure",
+        None,
+        Edit("broker.groups.classic.rebalance:GroupRebalance._complete_join", "", "if shard.epoch: return"),
+        {
+            "shape": {"controllers": 1, "brokers": 4, "clients": 3},
+            "properties": ONE_COORDINATOR,
+            "faults": [{"kind": "power-loss", "at": "3s", "remains": True, "target": "leader __consumer_offsets-0"}],
+            "workload": [created(), at(1000, POLL, 1), at(3100, POLL, 2)],
+        },
+    ),
     "the end offset of a topic that was created again": Case(
         "LatestOffsetCommitted",
         None,
@@ -111,3 +124,21 @@ def test_only_the_mistake_breaks_the_rule(name: str) -> None:
     assert unreported_counterexamples(broken) == []
     if statement:
         assert [any(STATEMENTS[statement](one.header, one.events)) for one in (broken, sound)] == [True, False]
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        Edit("broker.record_deletion:delete_records", "", "return reply.discard()"),
+        Edit(
+            "broker.consumer_requests:ConsumerRequests.offset_for",
+            "",
+            "return ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE)",
+        ),
+    ],
+    ids=["timeouts", "retriable errors"],
+)
+def test_a_generated_workload_tries_often_enough_to_show_a_lasting_failure(mistake: Edit) -> None:
+    with mistake.applied():
+        broken = run(RunSpec(1, duration_us=2_000_000, faults=[]))
+    assert "NoLastingFailure" in {violation.rule for result in broken.results for violation in result.violations}

@@ -15,12 +15,12 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.observations import NEVER, has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
-from fencepost.checkers.kafka.deadlines import has_known_timing, metadata_spread_us
+from fencepost.checkers.kafka.deadlines import metadata_spread_us
 from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
@@ -92,8 +92,8 @@ class ConsultedAcls(BaseChecker):
 
     def is_due(self, event: Event) -> bool:
         timeline, resource = self.state.timeline, f"topic:{topic_of(event.key or '')}"
-        last = timeline.last(event.index, ev.CreateAcl, ev.DeleteAcl, key=resource)
-        return event.type == OK and isinstance(last, ev.CreateAcl) and last.type == OK
+        created = {_acl(one) for one in timeline.earlier(event.index, ev.CreateAcl, key=resource) if one.type == OK}
+        return event.type == OK and not created <= set(map(_acl, timeline.all(ev.DeleteAcl, key=resource)))
 
     @handles()
     def _on_fault(self, event: ev.Injected) -> None:

@@ -16,9 +16,10 @@ from functools import partial
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer
-from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups

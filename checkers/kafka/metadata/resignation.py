@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev

@@ -23,9 +23,10 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer
-from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata, identity

@@ -31,7 +31,7 @@ def waits_for_failed_node(
     (`replicas`) of a topic's creation. The operations that are `about` the cluster go to the controller.
     """
     is_waiting = attempts.error == "TIMED_OUT" or bool(attempts.open)
-    if operation == "subscribe" and is_waiting:
+    if operation == "subscribe" and is_waiting and not state.timeline.header.closes_dead_connections:
         # A client waits for a JoinGroup response for max.poll.interval.ms plus 5 s, even from an unreachable broker.
         home = state.metadata.home(OFFSETS_TOPIC, key)
         elected = [election.leader for (name, _), election in state.metadata.elections.items() if key_of(name) == home]

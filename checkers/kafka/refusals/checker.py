@@ -1,30 +1,43 @@
 """NoFalseRefusal: a valid request to healthy nodes succeeds. `exceptions` lists when it need not.
 
 *NoFalseRefusal.* Other rules accept an error as a normal response, so a server that refuses too much would pass.
-Example: a leader refuses each acknowledgement of one record, which is delivered five times and archived. Or
-DeleteRecords takes effect, and always times out.
+Example: a leader refuses each acknowledgement of one record, which is delivered five times and archived. A timeout or
+a retriable error is left to NoLastingFailure.
 
 *NoFalseRefusal.* The rule covers every operation of the simulated clients. The nodes are healthy if no fault affects
 the client, the brokers that can have answered, the controllers or a majority, and they have had the time to recover.
 That is not so in the middle of a migration. With simulated processing times, only the errors that state a fact are
-checked.
+checked. Each error that is excused counts as not checked.
 
 *NoFalseRefusal.* A sequence may be out of order only if a write of that client has failed, or a leader has lacked one
 of its records. It is a loss by design if a later batch overtook the refused one at a leader without state for the
 producer (KAFKA-14359), or if a second such leader has just stored the overtaken batch.
 """
 
+from collections.abc import Iterable, Iterator
+from itertools import chain
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
-from fencepost.checkers.kafka.deadlines import RecoveryChecker, has_known_timing
-from fencepost.checkers.kafka.refusals.exceptions import DENIALS, FACT_OF, is_excepted
+from fencepost.checkers.kafka.deadlines import RecoveryChecker
+from fencepost.checkers.kafka.refusals.exceptions import (
+    DENIALS,
+    FACT_OF,
+    RETRIABLE,
+    Member,
+    is_retriable,
+    is_timeout,
+    refusal_for,
+)
+from fencepost.checkers.kafka.refusals.facts import may_be_outdated
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, PartitionVersion
 from fencepost.checkers.kafka.refusals.lasting import LASTING, LastingFailures
 from fencepost.checkers.kafka.refusals.sequences import Sequences
-from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, TIGHT_TIMING, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -70,7 +83,7 @@ class FalseRefusals(RecoveryChecker):
         return bool(header.scheduled_operations) or header.observations is None
 
     def is_due(self, event: Event) -> bool:
-        return event.type in (FAIL, INFO) and event.error is not None
+        return event.type in (FAIL, INFO) and event.error not in (None, *RETRIABLE)
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
@@ -137,21 +150,43 @@ class FalseRefusals(RecoveryChecker):
     def _check(self, completion: ev.KafkaOperation, error: str, part: str | None = None) -> None:
         invocation = self._invoked[completion.process]
         request = FailedRequest(self.header, self.state, self._versions, invocation, completion, error, part)
+        if part is None and self._lasting.is_watched(invocation):
+            self._note_late_failure(request)
+        if is_retriable(request):
+            return
         self.compared(FALSE_REFUSAL)
-        if part is None:
-            self._lasting.take_failure(request)
         if isinstance(completion, ev.Produce) and error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
             self._check_sequence(request, completion)
         elif error in FACT_OF:
             self._check_fact(request)
-        elif request.has_healthy_nodes and not is_excepted(request):
-            if has_known_timing(self.header):
+        elif (row := refusal_for(request)) is None or row.applies is None:
+            other = excuses.left_to_other_rule(request.subject, invocation) if row else ()
+            if not self._is_excused(FALSE_REFUSAL, request, _faults(request), other, excuses.tight_timing(self.state)):
                 self._report(request, "it was valid, and the nodes that it needs were healthy")
-            else:
-                self.withdraw(FALSE_REFUSAL, TIGHT_TIMING)
+
+    def _is_excused(self, rule: Rule, request: FailedRequest, *found: Iterable[Excuse]) -> bool:
+        return self.is_excused(rule, chain(*found), request.completion, request.subject, began=request.invocation)
+
+    def _note_late_failure(self, request: FailedRequest) -> None:
+        row = FACT_OF.get(request.error) or refusal_for(request, for_good=True)
+        if row is not None and row.applies is not None:
+            return  # It is the right answer, or NoFalseRefusal reports it.
+        self.compared(LASTING)
+        may_be_lost = is_timeout(request) and (isinstance(request.invocation, Member) or self.state.faults.failed)
+        if may_be_lost and not self.header.closes_dead_connections:
+            self.withdraw(LASTING, NOT_OBSERVED)
+            return
+        other = excuses.left_to_other_rule(request.subject, request.invocation) if row else ()
+        # With a node that stays down, the finding's cause decides. Otherwise other rules report an unhealthy node.
+        faults = () if self.state.faults.failed else _faults(request)
+        if not self._is_excused(LASTING, request, other, faults, self._lasting.excuses_of(request)):
+            self._lasting.take_failure(request)
 
     def _check_fact(self, request: FailedRequest) -> None:
-        if FACT_OF[request.error].applies(request):
+        is_true = FACT_OF[request.error].applies
+        if (is_true and is_true(request)) or (
+            may_be_outdated(request) and self._is_excused(FALSE_REFUSAL, request, _faults(request))
+        ):
             return
         # A broker records no decision about a resource without ACLs.
         if request.error in DENIALS and self.header.properties.get("allow.everyone.if.no.acl.found") != "true":
@@ -172,3 +207,7 @@ class FalseRefusals(RecoveryChecker):
         name = f"{completion.f} {request.key}".rstrip()
         message = f"At {seconds(completion.time_us)} a client's {name} failed with {request.error}, although {although}"
         self.report(FALSE_REFUSAL, message, completion, (request.invocation.index,), cause=cause)
+
+
+def _faults(request: FailedRequest) -> Iterator[Excuse]:
+    yield from excuses.recent_fault(request.subject, request.healthy_since_us - 1)

@@ -1,14 +1,20 @@
-"""The conditions under which a working coordinator refuses a member or a producer again and again.
+"""The conditions under which a working cluster refuses a request, or lets it time out, again and again.
 
 The docstring of each public function is its row in the reference.
 """
 
+import re
 from typing import TypeVar
 
 from fencepost.checkers.kafka.recovery.rivals import has_rival
+from fencepost.checkers.kafka.refusals.facts import may_lack_brokers
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.histories import vocabulary as ev
 
+#: Even a healthy cluster can miss a time limit that is shorter than this.
+SHORT_US = 200_000
 _State = TypeVar("_State", ev.ShareGroupChanged, ev.ConsumerGroupChanged)
 #: Kafka's defaults. A classic group has no limit in the model.
 _MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1}
@@ -76,6 +82,52 @@ def has_invalid_transaction_timeout(request: FailedRequest) -> bool:
     starts = request.state.timeline.all(ev.InitTransactions, key=request.key)
     own = (one for one in starts if isinstance(asked, ev.TransactionalOperation) and one.producer == asked.producer)
     return limit_us is None or any(not 0 < one.timeout_us <= limit_us for one in own)
+
+
+def may_want_other_assignor(request: FailedRequest) -> bool:
+    """A member of the group has asked for an assignor that `group.consumer.assignors` does not have."""
+    offered = request.header.properties.get("group.consumer.assignors", "uniform,range").lower()
+    wanted = [one.assignor for one in request.state.timeline.all(ev.GroupRequest, key=request.group) if one.assignor]
+    # Earlier releases have not recorded it.
+    return not wanted or any(not re.search(rf"\b{re.escape(name)}(assignor)?\b", offered) for name in wanted)
+
+
+def may_have_resigned(request: FailedRequest) -> bool:
+    """A node of the quorum has changed its role since all were healthy."""
+    role = request.state.timeline.last(request.completion.index, ev.RaftState)
+    return role is not None and role.time_us >= request.healthy_since_us
+
+
+def may_never_be_served(request: FailedRequest) -> bool:
+    """A partition that it needs is missing, is being deleted, or has fewer replicas than `min.insync.replicas`."""
+    for log in request.logs:
+        if (state := next(request.states(log))) is None:
+            return True
+        name = identity(log, state.topic_id)
+        minimums = request.state.settings.numbers(state.leader, name, MIN_ISR, request.invocation.index)
+        if max(minimums, default=1) > len(state.replicas) or request.state.is_deletion_requested(name):
+            return True
+    return False
+
+
+def may_wait_for_followers(request: FailedRequest) -> bool:
+    """It has waited 200 ms, and less than `replica.fetch.wait.max.ms` more. Each follower's fetch must end first."""
+    has_followers = any(state and len(state.replicas) > 1 for state in request.states(request.key))
+    return has_followers and 0 <= request.duration_us - SHORT_US < request.header.timing.get(
+        "replica_fetch_wait_max_us", 0
+    )
+
+
+def may_wait_for_topic(request: FailedRequest) -> bool:
+    """The topic is being reassigned, or deleted by another request, or a new one lacks brokers."""
+    if isinstance(request.invocation, ev.CreateTopic) and may_lack_brokers(request):
+        return True
+    deletions = request.state.requests.deletions(request.key)
+    others = (deletion for deletion in deletions if deletion.invoked != request.invocation.index)
+    if any(other.attempts or other.completed is None or other.completed > request.invocation.index for other in others):
+        return True
+    states = (state for key in request.partitions_of(request.key) for state in request.states(key) if state)
+    return any(state.adding or state.removing for state in states)
 
 
 def _limit_us(request: FailedRequest, name: str) -> int | None:

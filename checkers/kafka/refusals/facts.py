@@ -1,6 +1,6 @@
 """The errors that state a fact about the request or the cluster. Each function says whether that fact can be true.
 
-After a fault, the answering node may have old or uncommitted metadata. Only what no such state explains is false then.
+After a fault, the answering node may have old or uncommitted metadata. `may_be_outdated` lists what that explains.
 """
 
 import re
@@ -10,9 +10,36 @@ from fencepost.checkers.kafka.clients.validation import is_legal_name, request_e
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.settings import CLEANUP_POLICY
+from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.partition_names import topic_of
+
+#: The errors about the state of an existing topic, and those about brokers and their logs.
+_OF_STATE: dict[type, tuple[str, ...]] = {
+    ev.ElectLeader: ("ELECTION_NOT_NEEDED", "PREFERRED_LEADER_NOT_AVAILABLE", "ELIGIBLE_LEADERS_NOT_AVAILABLE"),
+    ev.Reassign: ("NO_REASSIGNMENT_IN_PROGRESS",),
+    ev.CreatePartitions: ("INVALID_PARTITIONS",),
+}
+_OF_BROKERS = (
+    *("INVALID_REPLICATION_FACTOR", "INVALID_REPLICA_ASSIGNMENT", "BROKER_ID_NOT_REGISTERED"),
+    *("OFFSET_OUT_OF_RANGE", "POLICY_VIOLATION"),
+)
+
+
+def may_be_outdated(request: FailedRequest) -> bool:
+    """Whether a node with old or uncommitted metadata can state that fact about this request."""
+    asked, error = request.invocation, request.error
+    if error.startswith("UNKNOWN_TOPIC"):
+        # A broker that has just started knows no topic. A controller has read all that it was not cut off from.
+        return not isinstance(asked, ev.ElectLeader | ev.Reassign)
+    if error in _OF_STATE.get(type(asked), ()) and not (isinstance(asked, ev.Reassign) and asked.replicas is not None):
+        return _may_have_existed(request, topic_of(request.partitions[0]))
+    is_of_request = (type(asked), error) in (
+        (ev.CreateTopic, "TOPIC_ALREADY_EXISTS"),
+        (ev.ShareAcknowledge, "INVALID_REQUEST"),
+    )
+    return is_of_request or error in _OF_BROKERS
 
 
 def may_be_denied(request: FailedRequest) -> bool:
@@ -93,10 +120,7 @@ def may_be_missing(request: FailedRequest) -> bool:
         None in request.states(key) or _may_be_deleted(request, topic_of(key)) for key in partitions
     ):
         return True
-    if isinstance(request.invocation, ev.ShareAcknowledge):
-        return may_have_lost_lock(request)
-    # A broker that has just started knows no topic. A controller has read all that it was not cut off from.
-    return not request.has_healthy_nodes and not isinstance(request.invocation, ev.ElectLeader | ev.Reassign)
+    return isinstance(request.invocation, ev.ShareAcknowledge) and may_have_lost_lock(request)
 
 
 def _may_be_deleted(request: FailedRequest, topic: str) -> bool:
@@ -120,22 +144,16 @@ def may_exist(request: FailedRequest) -> bool:
     is_contested = 2 * sum(rival.type == INVOKE for rival in rivals) > len(rivals) or any(
         rival.may_act_later for rival in rivals
     )
-    return (
-        not request.has_healthy_nodes
-        or is_contested
-        or any(
-            (metadata.created[topic_id] < request.invocation.index or rivals or request.completion.open_attempts > 1)
-            and (topic_id not in metadata.removed or metadata.removed[topic_id].time_us >= request.known_until_us)
-            for topic_id in metadata.ids_of(request.key)
-        )
+    return is_contested or any(
+        (metadata.created[topic_id] < request.invocation.index or rivals or request.completion.open_attempts > 1)
+        and (topic_id not in metadata.removed or metadata.removed[topic_id].time_us >= request.known_until_us)
+        for topic_id in metadata.ids_of(request.key)
     )
 
 
 def _in_some_state(request: FailedRequest, holds: Callable[[PartitionMetadata], bool]) -> bool:
     """Whether the request's partition may recently have been in a state for which `holds` is true."""
     topic = topic_of(request.key)
-    if not request.has_healthy_nodes:
-        return _may_have_existed(request, topic)
     states = list(request.states(request.key))
     is_changing = None in states and _may_have_existed(request, topic)
     return is_changing or _may_be_deleted(request, topic) or any(state and holds(state) for state in states)
@@ -164,14 +182,31 @@ def may_have_nothing_to_cancel(request: FailedRequest) -> bool:
 
 
 def may_have_enough_partitions(request: FailedRequest) -> bool:
-    """The count is below 1, or the topic has that many partitions."""
+    """The count is below 1, or the topic has that many partitions, or another attempt has asked for as many."""
     match asked := request.invocation:
         case ev.CreateTopic():
             return asked.partitions < 1 and asked.partitions != -1
         case ev.CreatePartitions() if _may_have_existed(request, asked.key):
-            has_rival = len(request.state.timeline.all(ev.CreatePartitions, key=asked.key)) > 2
-            is_known = request.has_healthy_nodes and not has_rival and None not in request.states(f"{asked.key}-0")
-            return not is_known or asked.count_ < 1 or any(request.states(f"{asked.key}-{asked.count_ - 1}"))
+            # In ZooKeeper mode, the partitions that a request has added get their states later.
+            created = max(
+                map(request.state.metadata.created.__getitem__, request.state.metadata.ids_of(asked.key)), default=0
+            )
+            others = (
+                one
+                for one in requests_in(request.state.timeline, ev.CreatePartitions, asked.key)
+                if one.last_effect > created
+            )
+            counts = [
+                one.asked.count_
+                for one in others
+                if isinstance(one.asked, ev.CreatePartitions) and one.asked is not asked
+            ]
+            is_known = None not in request.states(f"{asked.key}-0") and request.completion.open_attempts <= 1
+            return (
+                not is_known
+                or asked.count_ <= max([0, *counts])
+                or any(request.states(f"{asked.key}-{asked.count_ - 1}"))
+            )
     return False
 
 
@@ -179,9 +214,7 @@ def may_lack_brokers(request: FailedRequest) -> bool:
     """The replicas are not distinct, available brokers, or a cancellation would leave none in sync."""
     asked, metadata = request.invocation, request.state.metadata
     brokers = [broker for broker, registration in metadata.brokers.items() if registration.eligible]
-    if not request.has_healthy_nodes or (
-        isinstance(asked, ev.CreateTopic | ev.Reassign) and request_error(asked, brokers)
-    ):
+    if isinstance(asked, ev.CreateTopic | ev.Reassign) and request_error(asked, brokers):
         return True
     if isinstance(asked, ev.CreateTopic):
         default = int(request.header.properties.get("default.replication.factor", 1))
@@ -196,17 +229,13 @@ def may_lack_brokers(request: FailedRequest) -> bool:
 
 def may_be_unregistered(request: FailedRequest) -> bool:
     """No such broker is registered."""
-    return not request.has_healthy_nodes or request.key not in map(str, request.state.metadata.brokers)
+    return request.key not in map(str, request.state.metadata.brokers)
 
 
 def may_be_beyond_end(request: FailedRequest) -> bool:
     """The offset is above the high watermark."""
     asked = request.invocation
-    if (
-        not isinstance(asked, ev.DeleteRecords)
-        or not request.has_healthy_nodes
-        or len([*request.states(asked.key)]) > 1
-    ):
+    if not isinstance(asked, ev.DeleteRecords) or len([*request.states(asked.key)]) > 1:
         return True
     positions = request.state.timeline.earlier(asked.index, ev.HighWatermark, ev.LeaderStart, key=asked.key)
     of_leader = (
@@ -221,7 +250,7 @@ def may_be_beyond_end(request: FailedRequest) -> bool:
 def may_be_compacted(request: FailedRequest) -> bool:
     """The topic's `cleanup.policy` does not include `delete`."""
     ledgers = (ledger for ledger in request.state.ledger.partitions.values() if ledger.key == request.key)
-    return not request.has_healthy_nodes or any(
+    return any(
         "delete" not in policy
         for ledger in ledgers
         for broker in ledger.replicas
@@ -232,7 +261,7 @@ def may_be_compacted(request: FailedRequest) -> bool:
 def may_have_lost_lock(request: FailedRequest) -> bool:
     """The member's lock has ended with its time, session, loading or record; or it cannot be renewed."""
     asked, timeline = request.invocation, request.state.timeline
-    if not isinstance(asked, ev.ShareAcknowledge) or not request.has_healthy_nodes:
+    if not isinstance(asked, ev.ShareAcknowledge):
         return True
     for key in request.partitions:
         acquisitions = [
@@ -242,7 +271,11 @@ def may_have_lost_lock(request: FailedRequest) -> bool:
         locks = {offset: _covering(acquisitions, offset) for offset, _ in asked.offsets[key]}
         for offset, how in asked.offsets[key]:
             lock = next(locks[offset], None)
-            if lock is None or lock.time_us < request.healthy_since_us or _has_ended(request, lock, offset):
+            if (
+                lock is None
+                or lock.time_us < request.healthy_since_us <= request.invocation.time_us
+                or _has_ended(request, lock, offset)
+            ):
                 return True
             renewals = request.state.settings.of_group(lock.node, lock.group, "share.renew.acknowledge.enable", "true")
             if how == ev.RENEW and "false" in map(str.lower, renewals):

@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.deadlines import has_known_timing, metadata_spread_us
+from fencepost.checkers.core.observations import has_known_timing
+from fencepost.checkers.kafka.deadlines import metadata_spread_us
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata
@@ -52,6 +53,16 @@ class FailedRequest:
     def key(self) -> str:
         """The operation's subject, or "" if it has none."""
         return self.invocation.key or ""
+
+    @property
+    def subject(self) -> str:
+        """The group, if the request has one, and otherwise its key."""
+        return self.group or self.key
+
+    @property
+    def duration_us(self) -> int:
+        """The time from the invocation to the failure."""
+        return self.completion.time_us - self.invocation.time_us
 
     @property
     def group(self) -> str | None:

@@ -91,7 +91,9 @@ class Retention(BaseChecker):
     claim = ClaimKind.REPLICATED_LOGS
     rules = (ONLY_EXPIRED, DELETED, STAY_DELETED, NO_REUSE, RETURNS)
     other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
-    due = MappingProxyType({ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset})
+    due = MappingProxyType(
+        {ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset, DELETED: ev.DeleteRecords}
+    )
     needs = frozenset({ev.LogStart.F, ev.LogReset.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:

@@ -10,19 +10,22 @@ After the heal, the history does not show whose an operation is. So a purpose co
 began before the heal succeeded, or if more succeeded than Fencepost has added.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
-from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, PURPOSES, SEND
+from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
 
 _OPT_OUT = 'if that is intended, give these operations "asked": false'
+#: A poll that succeeds, even without a record.
+_ANSWERED_POLL = "answered poll"
 _GAPS = {
     PRODUCE: "no produce of the workload succeeded, so no record could be lost",
     SEND: "no transaction of the workload wrote a record, so none could be lost or exposed",
+    _ANSWERED_POLL: "no poll of the workload succeeded, so its consumers could read nothing",
     PIPELINE: "the pipeline committed no output, so exactly-once processing was not tested",
 }
 _NOTES = {
@@ -45,7 +48,7 @@ class AskedOperations:
         self._early: set[int | None] = set()
         self._served_early: set[str] = set()
         self._successes = Counter[str]()
-        self._errors: dict[str, Counter[str]] = {purpose: Counter() for purpose in PURPOSES}
+        self._errors: dict[str, Counter[str]] = defaultdict(Counter)
         #: partition -> whether any write to it succeeded
         self._written: dict[str, bool] = {}
 
@@ -61,6 +64,7 @@ class AskedOperations:
             self._written[event.key] = self._written.get(event.key, False) or event.type != FAIL
         elif isinstance(event, ev.Poll):
             self._count(POLL, event, event.type == OK and any(event.records.values()))
+            self._count(_ANSWERED_POLL, event, event.type == OK)
         elif isinstance(event, ev.Txn):
             self._count(COMMIT, event, event.type == OK)
             if event.transform:  # consume, transform, produce
@@ -77,11 +81,9 @@ class AskedOperations:
             self._errors[purpose][event.error] += 1
 
     def _is_untested(self, purpose: str) -> bool:
-        return (
-            purpose in self.asked
-            and purpose not in self._served_early
-            and self._successes[purpose] <= self._added.get(purpose, 0)
-        )
+        listed = POLL if purpose == _ANSWERED_POLL else purpose
+        is_served = purpose in self._served_early or self._successes[purpose] > self._added.get(listed, 0)
+        return listed in self.asked and not is_served
 
     def _why(self, purpose: str) -> str:
         if self._errors[purpose]:

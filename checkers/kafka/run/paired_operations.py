@@ -4,9 +4,9 @@ A history that lacks an invocation or a completion hides that operation from the
 Example: a simulated client records that its unsubscribe has succeeded, but not that it has begun.
 """
 
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event

@@ -1,8 +1,7 @@
 """NoNeedlessDisruption: a healthy member is not expelled, fenced or deposed.
 
-Each handler sees one kind of disruption, and asks whether the nodes involved were settled. If they were not, a fault
-explains it, and `compared` counts a check that has passed. If they were, `_report` makes it a violation, provided that
-the timeouts have *slack*: enough room that ordinary latency cannot make them expire.
+Each handler sees one kind of disruption, and finds until when the nodes involved were not settled. After that, `_check`
+makes it a violation, provided that the timeouts have *slack*: ordinary latency cannot make them expire.
 
 *NoNeedlessDisruption.* A disruption is needless if the member, the node that it reports to, and the quorum or the
 ensemble are all settled: nothing has ever affected them, or they have had the time to recover (`recovery_us` in the
@@ -26,8 +25,9 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.deadlines import has_known_timing, timed_rule
-from fencepost.checkers.policy.causes import POSTPONED, TIGHT_TIMING
+from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.state import excuses
+from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -110,17 +110,15 @@ class Disruptions(BaseChecker):
         if step.verb in ("delete-znode", "set-znode"):
             self._requested_us = step.time_us
 
-    def _are_settled(self, nodes: Collection[int], event: Event, *parts: RecoveryPart) -> bool:
-        """Whether no fault has ever affected the nodes, or they have had enough time to recover since.
+    def _unsettled_us(self, nodes: Collection[int], *parts: RecoveryPart) -> int:
+        """Return until when these nodes may still be recovering, or -1 if no fault has ever affected them.
 
-        Enough time is the limit for reconnecting, plus the limit of each of `parts`, from the header's `recovery_us`.
+        They get the limit for reconnecting, plus the limit of each of `parts`, from the header's `recovery_us`.
         """
         since_us = max(self.state.faults.undisturbed_since(nodes), self._requested_us)
-        if since_us > event.time_us or not self._stopping.isdisjoint(nodes):
-            return False
-        limits_us = self.header.recovery_us
-        needed_us = limits_us["connections"] + sum(limits_us[part] for part in parts)
-        return since_us == 0 or event.time_us > since_us + needed_us
+        if not self._stopping.isdisjoint(nodes):
+            return FOREVER_US
+        return since_us + sum(self.header.recovery_us[part] for part in ("connections", *parts)) if since_us else -1
 
     # --- the quorum, the ensemble and controllers -------------------------------------------------------------------
 
@@ -128,36 +126,36 @@ class Disruptions(BaseChecker):
     def _on_state(self, event: ev.RaftState | ev.ZkState) -> None:
         before = self._states.get(event.node)
         self._states[event.node] = event
-        if before is None or before.state not in _ESTABLISHED or event.time_us - before.time_us < self._election_us:
+        if (
+            before is None
+            or before.state not in _ESTABLISHED
+            or (isinstance(before, ev.RaftState) and not before.voter)
+        ):
             self.compared(NEEDLESS)
             return
         servers = self._zookeepers if event.f == "zk-state" else self.state.voters.known
-        is_observer = isinstance(before, ev.RaftState) and not before.voter
-        if not is_observer and self._are_settled(servers, event, "quorum"):
-            what = f"node {event.node} went from {before.state} to {event.state}"
-            self._report(event, what, event.node, before.index, timeouts=(event.f,))
-        else:
-            self.compared(NEEDLESS)
+        until_us = max(self._unsettled_us(servers, "quorum"), before.time_us + self._election_us - 1)
+        what = f"node {event.node} went from {before.state} to {event.state}"
+        self._check(event, what, event.node, until_us, before.index, timeouts=(event.f,))
 
     @handles()
     def _on_renounced(self, event: ev.ControllerRenounced) -> None:
-        claim = self.state.timeline.last(event.index, ev.ControllerClaimed, node=event.node)
         # Several successors can have come and gone before a controller learns that its session has expired.
-        is_settled = self._is_settled(event, event.node)
-        if claim is not None and event.time_us - claim.time_us >= self._election_us and is_settled:
-            self._report(event, f"the active controller {event.node} resigned", event.node, claim.index)
-        else:
+        if (claim := self.state.timeline.last(event.index, ev.ControllerClaimed, node=event.node)) is None:
             self.compared(NEEDLESS)
+            return
+        until_us = max(self._cluster_unsettled_us(event.node), claim.time_us + self._election_us - 1)
+        self._check(event, f"the active controller {event.node} resigned", event.node, until_us, claim.index)
 
     def _servers(self) -> tuple[int, ...]:
         return (*self._zookeepers, *self.state.voters.known)
 
-    def _is_settled(self, event: Event, *nodes: int, parts: tuple[RecoveryPart, ...] = ()) -> bool:
-        """Whether these nodes, the quorum or the ensemble, and every recent controller are settled."""
+    def _cluster_unsettled_us(self, *nodes: int, parts: tuple[RecoveryPart, ...] = ()) -> int:
+        """Like `_unsettled_us`, for these nodes, the quorum or the ensemble, and every recent controller."""
         servers = self._servers()
-        controllers = [claim.node for claim in self.state.timeline.all(ev.ControllerClaimed)[-2:]]
-        return self._are_settled(servers, event, "quorum", "brokers", *parts) and self._are_settled(
-            (*servers, *controllers, *nodes), event, "brokers", *parts
+        everyone = (*servers, *(claim.node for claim in self.state.timeline.all(ev.ControllerClaimed)[-2:]), *nodes)
+        return max(
+            self._unsettled_us(servers, "quorum", "brokers", *parts), self._unsettled_us(everyone, "brokers", *parts)
         )
 
     # --- brokers and partitions -------------------------------------------------------------------------------------
@@ -167,11 +165,9 @@ class Disruptions(BaseChecker):
         timeline = self.state.timeline
         for broker in {one.node: None for one in timeline.all(ev.BrokerRegistered) if one.session == event.session}:
             last = timeline.last(event.index, ev.BrokerRegistered, ev.NodeStarted, node=broker)
-            is_current = isinstance(last, ev.BrokerRegistered) and last.session == event.session
-            if is_current and self._is_settled(event, broker):
-                self._report(event, f"the ZooKeeper session of broker {broker} expired", broker)
-            else:
-                self.compared(NEEDLESS)
+            if isinstance(last, ev.BrokerRegistered) and last.session == event.session:
+                what = f"the ZooKeeper session of broker {broker} expired"
+                self._check(event, what, broker, self._cluster_unsettled_us(broker))
 
     @handles()
     def _on_metadata(self, event: ev.MetadataApplied) -> None:
@@ -188,10 +184,8 @@ class Disruptions(BaseChecker):
         was_eligible = change.before is not None and change.before.eligible
         if not was_eligible or (change.after and change.after.eligible):
             return
-        if self._is_settled(event, change.broker):
-            self._report(event, f"broker {change.broker} was fenced or lost its registration", change.broker)
-        else:
-            self.compared(NEEDLESS)
+        what = f"broker {change.broker} was fenced or lost its registration"
+        self._check(event, what, change.broker, self._cluster_unsettled_us(change.broker))
 
     def _on_partition(self, event: Event, change: PartitionChange) -> None:
         """Check why a follower fell behind. Its removal is then right, so no rule about the removal can object."""
@@ -204,10 +198,10 @@ class Disruptions(BaseChecker):
         name = key_of(change.partition)
         timeouts = (*self._of_controller, "replica")
         for member in removed:
-            if self._is_settled(event, before.leader, member, parts=("replicas",)):
-                self._report(event, f"broker {member} was removed from the ISR of {name}", member, timeouts=timeouts)
-            else:
-                self.compared(NEEDLESS)
+            until_us = self._cluster_unsettled_us(before.leader, member, parts=("replicas",))
+            self._check(
+                event, f"broker {member} was removed from the ISR of {name}", member, until_us, timeouts=timeouts
+            )
 
     def _is_requested(self, change: PartitionChange) -> bool:
         """Whether the partition is being reassigned, or its topic is being deleted."""
@@ -251,29 +245,27 @@ class Disruptions(BaseChecker):
         if home is None or home.leader != event.node:
             return
         involved = (sending.node, *home.replicas, *self._servers())
-        if not self._are_settled(involved, event, "groups"):
-            self.compared(NEEDLESS)
-            return
-        everyone = (*involved, *self.state.metadata.brokers, *self.header.brokers)
-        could_find = self._are_settled(everyone, event, "groups") and not self._was_lookup_denied(event, sending)
-        if (could_find or self._had_found_coordinator(event, involved)) and not self._awaits_lost_join(event):
-            what = f"member {event.member} was expelled from group {event.key}"
-            self._report(event, what, event.node, sending.index, timeouts=("member",))
-        else:
-            self.skip(NEEDLESS, POSTPONED)
+        until_us = max(self._unsettled_us(involved, "groups"), self._lost_join_us(event))
+        if not self._had_found_coordinator(event, until_us):
+            everyone = (*involved, *self.state.metadata.brokers, *self.header.brokers)
+            is_denied = self._was_lookup_denied(event, sending)
+            until_us = max(until_us, event.time_us if is_denied else self._unsettled_us(everyone, "groups"))
+        what = f"member {event.member} was expelled from group {event.key}"
+        self._check(event, what, event.node, until_us, sending.index, timeouts=("member",))
 
-    def _awaits_lost_join(self, event: ev.GroupMemberExpired) -> bool:
-        """Whether the member may still wait for a JoinGroup that a fault has lost.
+    def _lost_join_us(self, event: ev.GroupMemberExpired) -> int:
+        """Return until when the member may wait for a JoinGroup that a fault has lost, or -1.
 
         A broker that loses power closes no connection, so the client notices only by its timeout.
         """
-        timeline = self.state.timeline
-        join = timeline.open_join(event.key, event.member)
-        if join is None or not any(timeline.later(join.index, ev.NodeStopped, node=join.node)):
-            return False
-        limits_us = self.header.recovery_us
-        rejoined_us = join.time_us + (join.rebalance_timeout_us or 0) + limits_us["clients"] + limits_us["groups"]
-        return event.time_us <= rejoined_us
+        timeline, limits_us = self.state.timeline, self.header.recovery_us
+        requests = (
+            one for one in timeline.earlier(event.index, ev.GroupRequest, key=event.key) if one.member == event.member
+        )
+        join = next((one for one in requests if one.api in ("join", "sync", "heartbeat")), None)
+        if join is None or join.api != "join" or not timeline.following(join, ev.NodeStopped):
+            return -1
+        return join.time_us + (join.rebalance_timeout_us or 0) + limits_us["clients"] + limits_us["groups"]
 
     def _was_lookup_denied(self, event: ev.GroupMemberExpired, sending: ev.GroupHeartbeats) -> bool:
         """Whether an ACL has refused a FindCoordinator for the group since the member's last heartbeat.
@@ -286,23 +278,27 @@ class Disruptions(BaseChecker):
         denied = (one for one in decisions if not one.allowed and one.operation == "DESCRIBE")
         return any(own in (None, denial.principal) for denial in denied)
 
-    def _had_found_coordinator(self, event: ev.GroupMemberExpired, involved: Collection[int]) -> bool:
+    def _had_found_coordinator(self, event: ev.GroupMemberExpired, unsettled_us: int) -> bool:
         """Whether a heartbeat reached the coordinator after its load, when the nodes were already settled."""
         heard = self._heard.get((event.key, event.member))
         load = self.state.timeline.last(event.index, ev.CoordinatorLoaded, node=event.node, key=event.partition)
         if heard is None or load is None or heard.node != event.node or heard.index < load.index:
             return False
-        return self._are_settled(involved, heard, "groups")
+        return heard.time_us > unsettled_us
 
-    def _report(self, event: Event, what: str, node: int, *others: int, timeouts: Collection[str] = ()) -> None:
-        """Report a disruption, unless a fault or a short timeout explains it.
+    def _check(
+        self, event: Event, what: str, node: int, until_us: int, *others: int, timeouts: Collection[str] = ()
+    ) -> None:
+        """Report a disruption, unless it comes by `until_us`, or a short timeout explains it.
 
         timeouts: the kinds of member whose timeouts can cause it; by default those of a controller's decision.
         """
-        if not (has_known_timing(self.header) and all(self._slack[kind] for kind in timeouts or self._of_controller)):
-            self.skip(NEEDLESS, TIGHT_TIMING)
-            return
         self.compared(NEEDLESS)
+        has_slack = all(self._slack[kind] for kind in timeouts or self._of_controller)
+        if self.is_excused(
+            NEEDLESS, [*excuses.recent_fault(node, until_us), *excuses.tight_timing(self.state, has_slack)], event, node
+        ):
+            return
         message = (
             f"At {seconds(event.time_us)} {what}, although no recent fault affected the nodes involved. "
             f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}"

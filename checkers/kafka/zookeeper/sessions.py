@@ -16,10 +16,10 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header

@@ -11,10 +11,11 @@ from collections import Counter
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.observations import has_known_timing
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.deadlines import Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.kafka.deadlines import Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev

@@ -240,6 +240,13 @@ class Execution:
                     client.reload(self._steps.after_heal(client.remaining, self._slower_us))
             self._schedule_end_of_load()
         self.injector.heal(self.phases.final_us - self.phases.heal_us, self._retired)
+        self._close_dead_connections()
+        if self.injector.outside():  # Until the cluster has noticed such a node, clients are still sent to it.
+            self.cluster.schedule((self.phases.final_us - self.phases.heal_us) // 2, self._close_dead_connections)
+
+    def _close_dead_connections(self) -> None:
+        """Keep the faults from outlasting the heal in a client's wait, which can take minutes for a JoinGroup."""
+        self.cluster.network.close_dead(self.cluster.client_ids, [*self.injector.outside(), *self._retired])
 
     @property
     def _retired(self) -> list[int]:
@@ -390,6 +397,7 @@ class Execution:
         if now_us + self._tiering_us < self._final_us:
             final_us = max(final_us, now_us + self._tiering_us)
         self.recorder.fault(now_us, "recovered", None, None)
+        self._close_dead_connections()
         self._next_check_us = self.phases.end_us  # no further checks
         if self._ends_early:
             self._final_us = final_us
@@ -457,6 +465,7 @@ class Execution:
             fired_faults=[],
             begun_operations={},
             repeats_final_reads=True,
+            closes_dead_connections=True,
         )
         for part in (
             self.cluster.header(),

@@ -227,6 +227,10 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
     polled_us = [place * apart_us for place in range(3)]
     members = {membership(client).group: client for client in range(clients)}
     polls = [Op("poll", client=client) | membership(client) for client in range(clients)]
+    # These ask only once. One retriable error proves nothing, so each is tried several times.
+    first = Op(topic=TOPICS[0], partition=0)
+    probes = [Op("list-offsets") | first, Op("delete-records", offset=0) | first, Op("describe-config", key=TOPICS[0])]
+    probed_us = [join_us, join_us + 2 * config.heartbeat_interval_us, *(commit_us + after_us for after_us in polled_us)]
     services: Operations = [
         *(
             Op("subscribe", at_us=join_us, client=client, restart="leave") | membership(client)
@@ -240,6 +244,11 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
         *(
             Op("commit-offsets", at_us=commit_us + polled_us[2] + 1, client=client) | membership(client)
             for client in members.values()
+        ),
+        *(
+            Op(at_us=at_us, client=(-1 - place) % clients) | probe
+            for at_us in probed_us
+            for place, probe in enumerate(probes)
         ),
     ]
     return [operation | _SERVICE for operation in services]

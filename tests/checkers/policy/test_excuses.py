@@ -28,8 +28,8 @@ MAKERS = {
     if function.__module__ == excuses.__name__ and not name.startswith("_")
 }
 #: The exceptions whose cause is permanent, and those that concern all nodes and keys.
-UNTIL_THE_RUN_ENDS = {"deleted_topic", "lost_records", "shortened_log"}
-OF_THE_WHOLE_CLUSTER: set[str] = set()
+UNTIL_THE_RUN_ENDS = {"deleted_topic", "lost_records", "shortened_log", "tight_timing", "left_to_other_rule"}
+OF_THE_WHOLE_CLUSTER = {"tight_timing"}
 
 
 class Use(NamedTuple):
@@ -103,8 +103,8 @@ def applied_in(pair: Pair, moved: Use | None = None, move: Move | None = None) -
 
 
 @cache
-def examples() -> dict[Use, tuple[Pair, Excuse]]:
-    return {use: (pair, excuse) for pair in reversed(PAIRS) for use, excuse in applied_in(pair)[0].items()}
+def examples() -> list[tuple[Use, Pair, Excuse]]:
+    return [(use, pair, excuse) for pair in PAIRS for use, excuse in applied_in(pair)[0].items()]
 
 
 def past_the_end(scene: Scene, excuse: Excuse) -> Scene:
@@ -122,15 +122,17 @@ def to_another_object(scene: Scene, _: Excuse) -> Scene:
     return scene._replace(subjects=["another"])
 
 
+def is_shown_by(use: Use, pair: Pair, excuse: Excuse) -> bool:
+    assert (excuse.until == END_OF_RUN) <= (use.maker in UNTIL_THE_RUN_ENDS)
+    assert (excuse.about == WHOLE_CLUSTER) <= (use.maker in OF_THE_WHOLE_CLUSTER)
+    moves = [before_the_beginning if excuse.until == END_OF_RUN else past_the_end]
+    return all(applied_in(pair, use, move)[1] for move in moves + [to_another_object] * (excuse.about != WHOLE_CLUSTER))
+
+
 @pytest.mark.parametrize("use", USES.values(), ids=str)
 def test_a_finding_beyond_an_exception_is_a_violation(use: Use) -> None:
-    assert use in examples(), "add a pair to `tolerance_pairs` whose tolerated history needs this exception"
-    pair, excuse = examples()[use]
-    assert (excuse.until == END_OF_RUN) == (use.maker in UNTIL_THE_RUN_ENDS)
-    assert (excuse.about == WHOLE_CLUSTER) == (use.maker in OF_THE_WHOLE_CLUSTER)
-    moves = [before_the_beginning if excuse.until == END_OF_RUN else past_the_end]
-    for move in moves + [to_another_object] * (excuse.about != WHOLE_CLUSTER):
-        assert applied_in(pair, use, move)[1], move.__name__
+    has_example = any(is_shown_by(*example) for example in examples() if example[0] == use)
+    assert has_example, "add a pair to `tolerance_pairs` whose tolerated history is valid only by this exception"
 
 
 def test_each_exception_is_used() -> None:

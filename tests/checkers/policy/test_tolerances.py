@@ -936,7 +936,11 @@ def violated(results: list[Result]) -> set[str]:
 
 def test_every_reason_has_a_scenario():
     defined = {value for value in vars(causes).values() if isinstance(value, causes.Reason)}
-    assert defined - set(causes.WAIVERS) == set(causes.REASONS) == {case.reason for case in SCENARIOS}
+    assert (
+        defined - set(causes.WAIVERS)
+        == set(causes.REASONS)
+        == {case.reason for case in (*SCENARIOS, *PAIRS)} - set(causes.WAIVERS)
+    )
 
 
 @each_scenario

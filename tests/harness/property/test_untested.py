@@ -26,6 +26,8 @@ WRITE = {
 }
 TXN = {"at": "2s", "client": 1, "f": "txn", "key": "app"}
 WORKER = {**TXN, "group": "copy", "topics": ["orders"], "output": "results"}
+DENY = {"at": "1s", "client": 0, "f": "create-acl", "key": "group:g", "principal": "User:*"}
+DENY |= {"operation": "ALL", "permission": "DENY"}
 POLL = {"at": "2s", "client": 1, "f": "poll", "group": "g", "topics": ["orders"]}
 
 
@@ -34,6 +36,7 @@ POLL = {"at": "2s", "client": 1, "f": "poll", "group": "g", "topics": ["orders"]
     [
         ([{**WRITE, "partition": 5}], "no produce of the workload succeeded"),
         ([WORKER], "committed no output"),
+        ([WRITE, DENY, POLL], "no poll of the workload succeeded"),
         ([{**TXN, "steps": [["send", "orders", 5]]}], "no transaction of the workload wrote"),
     ],
 )

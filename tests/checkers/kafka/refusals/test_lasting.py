@@ -1,46 +1,94 @@
-"""A lost JoinGroup excuses only the timeouts of its own member, and only until the join times out."""
+"""A timeout or a retriable error is a finding only if it lasts."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
-from written_metadata import partition, topic
+from late_history import LIST, POLL, Recovered
 
-from fencepost.checkers.kafka.refusals.checker import FalseRefusals
-from fencepost.histories.event import INFO, INVOKE
-from fencepost.histories.vocabulary import OBSERVATIONS
-
-SECOND = 1_000_000
-POLLER, OTHER = 1001, 1002
+LASTS = ["NoLastingFailure"]
 
 
 @pytest.mark.parametrize(
-    ("silent", "polls", "rules"), [(POLLER, 3, []), (OTHER, 3, ["NoLastingFailure"]), (POLLER, 8, ["NoLastingFailure"])]
+    ("error", "times", "rules"),
+    [
+        ("TIMED_OUT", 1, []),
+        ("TIMED_OUT", 2, LASTS),
+        ("NOT_LEADER_OR_FOLLOWER", 2, []),
+        ("NOT_LEADER_OR_FOLLOWER", 3, LASTS),
+        ("OFFSET_NOT_AVAILABLE", 3, LASTS),
+    ],
 )
-@pytest.mark.parametrize("sign", ["first operation", "no heartbeats", "request"])
-def test_polls_may_time_out_while_their_own_join_is_lost(sign: str, silent: int, polls: int, rules: list[str]) -> None:
-    history = WrittenHistory(
-        clients=[POLLER, OTHER],
-        observations=list(OBSERVATIONS),
-        scheduled_operations=1,
-        recovery_us={"clients": SECOND},
-        properties={"max.poll.interval.ms": "4000", "offsets.topic.num.partitions": "1"},
-    )
-    history.observe("controller-claimed", 1, {}, controller_epoch=1)
-    history.applied(1, 2, "image", (0, *topic("__consumer_offsets", "id")), (1, *partition("id")))
-    history.observe("coordinator-loaded", 11, {}, "__consumer_offsets-0", coordinator_epoch=0)
-    history.now_us += SECOND
-    if sign == "request":
-        history.observe("group-heartbeats", silent, {"member": "m", "sending": True}, "g")
-        history.observe("group-request", 12, {"request": 1, "api": "join", "member": "m", "instance": None}, "g")
-    elif sign == "first operation":
-        history.client(INVOKE, "subscribe", "g", {"topics": []}, process=100 + silent - POLLER)
-    else:
-        history.observe("group-heartbeats", silent, {"member": "m", "sending": False}, "g")
-    history.fault("heal", {"quiet_us": 0, "outside": []})
-    history.fault("recovered", None)
-    history.now_us += SECOND // 2
-    for number in range(polls):
-        history.client(INVOKE, "poll", None, {"group": "g"}, process=2 * number)
-        history.client(INFO, "poll", None, {"group": "g"}, 2 * number, "TIMED_OUT", history.now_us + SECOND)
-    history.fault("quiet-end", {"nodes": {}})
-    assert broken_rules(history.header, history.recorder.events, FalseRefusals) == rules
+@pytest.mark.parametrize("then_succeeds", [False, True])
+def test_only_failures_without_a_later_success_count(error, times, rules, then_succeeds):
+    history = Recovered()
+    history.fails(LIST, error, times)
+    if then_succeeds:
+        history.succeeds(LIST)
+    assert history.broken() == ([] if then_succeeds else rules)
+
+
+@pytest.mark.parametrize(("times", "rules"), [(2, []), (3, LASTS)])
+def test_a_dead_replica_explains_only_a_clients_first_timeout(times, rules):
+    history = Recovered(outside=(3,))
+    history.commit(history.change((1, 2), topic_id="__consumer_offsets"))
+    history.fails(POLL, "TIMED_OUT", times)
+    assert history.broken() == rules
+
+
+@pytest.mark.parametrize(("times", "rules"), [(4, []), (5, LASTS)])
+def test_each_broker_may_forward_one_request_to_a_dead_controller(times, rules):
+    history = Recovered(outside=(102,))
+    history.fails(("describe-topics", None, {}), "TIMED_OUT", times)
+    assert history.broken() == rules
+
+
+def test_each_change_of_the_leader_explains_one_more_error():
+    history = Recovered()
+    for leader in (2, 3, 1):
+        history.fails(LIST, "NOT_LEADER_OR_FOLLOWER")
+        history.commit(history.change(None, leader))
+    assert history.broken() == []
+
+
+@pytest.mark.parametrize(("key", "rules"), [("orders-0", LASTS), ("orders-1", [])])
+def test_a_partition_that_does_not_exist_is_never_served(key, rules):
+    history = Recovered()
+    history.fails(("list-offsets", key, {}), "NEVER_SENT", 3)
+    assert history.broken() == rules
+
+
+@pytest.mark.parametrize(("fetch_wait_us", "rules"), [(1_800_000, LASTS), (1_900_000, [])])
+def test_a_deletion_of_records_may_wait_for_one_fetch_of_the_followers(fetch_wait_us, rules):
+    history = Recovered(timing={"replica_fetch_wait_max_us": fetch_wait_us})
+    history.fails(("delete-records", "orders-0", {"offset": 1}), "REQUEST_TIMED_OUT", 3)
+    assert history.broken() == rules
+
+
+@pytest.mark.parametrize(("assignor", "is_wrong"), [("range", True), ("sticky", False), (None, False)])
+def test_only_an_assignor_that_is_not_configured_is_unsupported(assignor, is_wrong):
+    history = Recovered()
+    request = {"request": 1, "api": "consumer-heartbeat", "member": "m", "instance": None, "assignor": assignor}
+    history.observe("group-request", 1, "g", request)
+    history.fails(POLL, "UNSUPPORTED_ASSIGNOR")
+    assert history.broken() == ["NoFalseRefusal"] * is_wrong
+
+
+@pytest.mark.parametrize(("earlier", "is_wrong"), [(2, True), (4, False)])
+def test_only_a_request_for_as_many_partitions_explains_that_a_topic_has_them(earlier, is_wrong):
+    history = Recovered()
+    history.succeeds(("create-partitions", "orders", {"count": earlier}))
+    history.fails(("create-partitions", "orders", {"count": 4}), "INVALID_PARTITIONS")
+    assert history.broken() == ["NoFalseRefusal"] * is_wrong
+
+
+def test_a_members_timeouts_in_an_earlier_history_are_not_checked():
+    history = Recovered(closes_dead_connections=False)
+    history.fails(POLL, "TIMED_OUT", 3)
+    (result,) = history.checked()
+    assert (result.violations, result.compared, result.unchecked) == ([], {}, {("NoLastingFailure", "not-observed"): 3})
+
+
+def test_an_excused_error_is_not_counted_as_checked():
+    history = Recovered()
+    history.fails(POLL, "REBALANCE_IN_PROGRESS")
+    (result,) = history.checked()
+    assert "NoFalseRefusal" not in result.compared
+    assert result.unchecked == {("NoFalseRefusal", "left-to-other-rule"): 1}

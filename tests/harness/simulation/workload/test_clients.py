@@ -42,7 +42,6 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
     assert {o.f for o in generated()} == set(OPERATIONS) - {
         *("alter-group-config", "share-poll", "share-acknowledge", "share-close", "alter-share-offsets"),
         "alter-broker-config",
-        "delete-records",
         "list-groups",
         "unregister-broker",
         "update-feature",
@@ -54,7 +53,6 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         "unsubscribe",
         "delete-offsets",
         "delete-group",
-        "list-offsets",
         "init-transactions",
         "txn",
         "describe-group",
