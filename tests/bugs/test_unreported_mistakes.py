@@ -10,6 +10,8 @@ from source_edits import Edit, returns
 
 from fencepost.harness.checked_run.run import SpecRun, run
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.workload.clients import new_topic, one_write
+from fencepost.histories.workload import Op
 
 pytestmark = pytest.mark.slow
 CAUSED, ENTRY = "MetadataChangeRequested", "MetadataWritesLinearizable"
@@ -17,6 +19,13 @@ _ACTIVATION = "controller.state_machine:ControllerStateMachine._complete_activat
 _INTERNAL = "broker.kafka_apis:KafkaApis.create_internal_topic"
 _FAILOVER = {"kind": "shutdown", "at_us": FROM_US, "duration_us": 500_000, "target": "active-controller"}
 _TOPIC = {"f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3}
+#: The removal of a replica gives the same leader a new epoch, of which the consumer has not heard.
+_POLLS = [
+    new_topic("orders", -1, -1, {}) | Op(at_us=500_000, client=0, assignments=[[1, 2, 3]], retry=True),
+    one_write(1_000_000, 0, "orders", 0),
+    Op("reassign", at_us=3_000_000, client=0, key="orders-0", replicas=[1, 2]),
+    *(Op("poll", at_us=at_us, client=1, group="billing", topics=["orders"]) for at_us in (2_500_000, 3_500_000)),
+]
 
 
 def spec_of(mode: str, *faults: dict, operation: dict | None = None, **fields: object) -> RunSpec:
@@ -70,7 +79,7 @@ CASES = {
     "consumer's stale leader epoch": (
         "NoStaleAuthority",
         Edit("broker.partition:Partition.fetch", "", "if request.replica_id < 0: request.current_leader_epoch = -1"),
-        RunSpec(1, duration_us=8_000_000, faults=["partition controllers from brokers at 2s for 3s"]),
+        RunSpec(1, duration_us=4_000_000, faults=[]).with_operations(_POLLS),
     ),
     "early acknowledgement without the record's position": (
         "AnsweredOnceCommitted",
