@@ -123,7 +123,11 @@ def test_at_every_change_of_a_role_it_agrees_with_the_state_that_the_rules_read(
             if partition.topic_id in live.metadata.removed:
                 continue
             leaders = {node: one.isr for node, one in partition.leaders.items() if one.running}
-            assert {node: one.isr for node, one in replicas.items() if one.role == "leader"} == leaders
+            # A broker may still lead a deleted topic of this name.
+            own = {
+                node: one for node, one in replicas.items() if one.leads and one.start.topic_id == partition.topic_id
+            }
+            assert {node: one.isr for node, one in own.items()} == leaders
             assert all(logs.of(node).end == log.end for node, log in partition.replicas.items())
             assert afterwards.metadata.at(event.index).partitions.get(key) == live.metadata.partitions.get(
                 partition.name
