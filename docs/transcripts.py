@@ -92,7 +92,7 @@ class Step(NamedTuple):
         renewed = with_numbers_of(self.output, self.shown)
         if not fits or renewed is None:
             return False
-        if _VARIES.search(self.command):
+        if _VARIES.search(self.command) or "the time limit was reached" in self.output:  # that of shrinking
             return _teaches_the_same(self.shown, renewed)
         return _ELAPSED.sub("", renewed) == _ELAPSED.sub("", self.shown)
 
