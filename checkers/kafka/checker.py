@@ -30,6 +30,7 @@ from fencepost.checkers.policy.causes import (
 from fencepost.checkers.policy.damage import Basis
 from fencepost.checkers.policy.excuses import Excuse, Scene, Subject
 from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
@@ -195,7 +196,9 @@ class BaseChecker(EventRouter):
         claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         blamed = (event.node if node is None else node, *details.nodes)
         assumes += rule.assumes
-        if self.state.policy.suspensions.covers(rule, (event.node, *blamed), events):
+        servers = [one for one in (event.node, *blamed) if one is not None and one not in self.header.clients]
+        scene = Scene(servers, min(events), event.time_us, max(events))
+        if self.state.policy.excuse(excuses.suspended_rule(self.state, rule, servers), scene):
             self.withdraw(rule, SUSPENDED)
             return SUSPENDED
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()

@@ -10,7 +10,7 @@ it or the clock is exempt, unless it then misses its deadline after all. So the 
 The rules that begin with "After the faults" share one clock: it starts at the heal, and ends with the recovery period.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
@@ -20,12 +20,14 @@ from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import NO_CANDIDATE, NO_CAUSE, POSTPONED, Cause, Reason
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
+from fencepost.checkers.policy.excuses import Excuse, Scene
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import NodeStopped
 
@@ -206,26 +208,35 @@ class DeadlineChecker(BaseChecker):
             due_us = start.time_us + deadline.within_us
             self._earliest_us = min(self._earliest_us, due_us)
             if event.time_us > due_us:
-                due_us = self._due_us(deadline, Clock(node, key, start), event.time_us)
-            if event.time_us > due_us:
-                self._outcomes[deadline, node, key, start.time_us] = _Outcome.MISSED
-                self._report_missed(deadline, Clock(node, key, start), due_us, event)
-            else:
-                self._next_us = min(self._next_us, due_us)
+                due_us = self._postpone(deadline, Clock(node, key, start), event)
+            self._next_us = min(self._next_us, due_us)
 
-    def _due_us(self, deadline: Deadline, clock: Clock, now_us: int) -> int:
-        """Return the deadline of a clock that has used up its time. Skip the clock unless that has passed."""
-        ready_since = self.state.faults.ready_since
-        start_us = clock.start.time_us
+    def _postpone(self, deadline: Deadline, clock: Clock, event: Event) -> int:
+        """Skip or report a clock that has used up its time. Return when it must be examined again."""
         if (reason := self.exemption(clock)) is not None:
             self.skip_clock(deadline, clock, reason)
             return FOREVER_US
+        scene = Scene((clock.node, topic_of(clock.key)), event.index, event.time_us, event.index)
+        if (excuse := self.state.policy.excuse(self._excuses(deadline, clock, event), scene)) is not None:
+            self.skip_clock(deadline, clock, excuse.reason)
+            return excuse.until.time_us
+        self._outcomes[deadline, clock.node, clock.key, clock.start.time_us] = _Outcome.MISSED
+        self._report_missed(deadline, clock, self._due_us(deadline, clock) or event.time_us, event)
+        return FOREVER_US
+
+    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
+        """Yield the exceptions of a clock that has used up its time. A subclass may put its own first."""
+        if (due_us := self._due_us(deadline, clock)) is None:
+            yield from excuses.no_candidate(clock.node, clock.start, event)
+        else:
+            yield from excuses.recent_fault(clock.node, due_us, clock.start.index)
+
+    def _due_us(self, deadline: Deadline, clock: Clock) -> int | None:
+        """Return a clock's deadline after the faults so far, or None if no nodes could meet it."""
+        ready_since, start_us = self.state.faults.ready_since, clock.start.time_us
         # A `Needs` lists nodes, and `ready_since` is the time from which no fault affects them. The best one counts.
         starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
-        due_us = min(starts_us, default=FOREVER_US) + deadline.within_us
-        if now_us <= due_us:
-            self.skip_clock(deadline, clock, POSTPONED if starts_us else NO_CANDIDATE)
-        return due_us
+        return min(starts_us) + deadline.within_us if starts_us else None
 
     def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:
         key, now = key_of(clock.key), seconds(event.time_us)
@@ -255,6 +266,13 @@ class DeadlineChecker(BaseChecker):
 
 class RecoveryChecker(BaseChecker):
     """Checks what must be true at the end of the recovery period. `state.faults` has the events that delimit it."""
+
+    def is_recent(self, rule: Rule, key: str, since: Event, within_us: int) -> bool:
+        """Whether what is unfinished at the end began less than this time before. It then counts as not checked."""
+        end = self.state.faults.end
+        return end is not None and self.is_excused(
+            rule, excuses.not_yet_due(key, since, since.time_us + within_us - 1), end, key
+        )
 
     def report_unrecovered(
         self,

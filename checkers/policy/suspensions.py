@@ -6,7 +6,7 @@ step has restarted broker 2 with a shorter time, the rule does not apply to brok
 The rules about records and offsets are never suspended, and the result lists each suspension.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
@@ -19,12 +19,12 @@ from fencepost.histories.header import Header
 
 _OWN_LOG = "another metadata log was in use"
 _PRE_VOTE = "fencepost.raft.prevote"
-_STABILITY = ("NoNeedlessDisruption", "LeaderStability")
+STABILITY = ("NoNeedlessDisruption", "LeaderStability")
 #: These demand that running nodes form a cluster in time, without waiting for the end of the run.
 _IN_TIME = (
     *("ControllerBoundedTime", "UnfencedBoundedTime", "LeaderBoundedTime", "IsrBoundedTime", "CoordinatorBoundedTime"),
     *("CommitBoundedTime", "StaleLeaderBoundedTime", "DualWriteBoundedTime", "AcceptedOperationEnds", "NoFalseRefusal"),
-    *("PreferredLeaderRestored", "NoLastingFailure", "SettingsBoundedTime", *_STABILITY),
+    *("PreferredLeaderRestored", "NoLastingFailure", "SettingsBoundedTime", *STABILITY),
 )
 #: These compare the elections, logs and metadata of different nodes.
 _OF_ONE_LOG = (
@@ -38,8 +38,8 @@ _OF_ONE_LOG = (
 _READERS = {
     "broker.session.timeout.ms": ("NoEarlyTimeout", "NoSpuriousFencing", "NoNeedlessDisruption"),
     "broker.heartbeat.interval.ms": ("NoNeedlessDisruption",),
-    "controller.quorum.*": ("StaleLeaderBoundedTime", "VoterAdditionEnds", *_STABILITY),
-    _PRE_VOTE: _STABILITY,
+    "controller.quorum.*": ("StaleLeaderBoundedTime", "VoterAdditionEnds", *STABILITY),
+    _PRE_VOTE: STABILITY,
     "replica.*.ms": ("NoEarlyTimeout", "LaggingFollowerRemoved", "NoNeedlessDisruption"),
     "zookeeper.session.timeout.ms": ("NoNeedlessDisruption",),
     "tickTime": ("NoNeedlessDisruption",),
@@ -71,10 +71,10 @@ _OF_FILES = (
 )
 #: Release 0.5.0 recorded only the words of a step. Its verb -> the rules that need to know more.
 _UNRECORDED = {
-    **dict.fromkeys(("stop", "kill", "remove", "wipe"), (*_AT_THE_END, *_STABILITY)),
+    **dict.fromkeys(("stop", "kill", "remove", "wipe"), (*_AT_THE_END, *STABILITY)),
     **dict.fromkeys(("start", "restart"), _OF_FILES),
     **dict.fromkeys(("add", "format"), (*_OF_FILES, *_OF_ONE_LOG)),
-    "restore": ("LogStateMatchesLog", "LeaderCompleteness", "ZkCommittedTxnDurable", *_OF_ONE_LOG, *_STABILITY),
+    "restore": ("LogStateMatchesLog", "LeaderCompleteness", "ZkCommittedTxnDurable", *_OF_ONE_LOG, *STABILITY),
 }
 _UNRECORDED_IN_MIGRATION = ("MonotonicEpoch", "NoStaleAuthority", "NoStrayReplica", *_AT_THE_END)
 
@@ -111,18 +111,11 @@ class Suspensions:
         self._files: dict[int, ev.NodeConfigured] = {}
         self._cluster: str | None = None
 
-    def covers(self, rule: Rule, nodes: Iterable[int | None], events: Sequence[int]) -> bool:
-        """Return whether a finding about these nodes, shown by the events with these indexes, must not count."""
+    def of(self, rule: Rule) -> list[Suspension]:
+        """Return the suspensions of a rule so far."""
         if not self.all or (Assumption.RECORDS in rule.assumes and rule.name in (*LOSS_RULES, *_OF_ONE_LOG)):
-            return False  # The rules of partitions share some names with those of the quorum.
-        servers = [node for node in nodes if node is not None and node not in self._header.clients]
-        return any(
-            rule.name in suspension.rules
-            and (suspension.node is None or suspension.node in servers or not servers or rule.name in _STABILITY)
-            and suspension.start.index <= max(events)
-            and (suspension.end is None or min(events) <= suspension.end.index)
-            for suspension in self.all
-        )
+            return []  # The rules of partitions share some names with those of the quorum.
+        return [suspension for suspension in self.all if rule.name in suspension.rules]
 
     def take(self, event: Event) -> None:
         """Take an event of `consumes`."""

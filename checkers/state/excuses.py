@@ -4,21 +4,26 @@ A checker first finds a breach, and then passes them to `BaseChecker.is_excused`
 the reference.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import pairwise
 
 from fencepost.checkers.core.observations import has_known_timing
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Subject
+from fencepost.checkers.policy.suspensions import STABILITY
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import TimingName
-from fencepost.histories.partition_names import topic_id_of, topic_of
+from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
 Excuses = Iterator[Excuse]
 #: Kafka's highest producer epoch.
@@ -37,6 +42,62 @@ def recent_fault(about: Subject, until_us: int, since: int = 0) -> Excuses:
 def not_yet_due(about: Subject, since: Event, until_us: int) -> Excuses:
     """Work that takes time, such as a rebalance or the spread of a change, need not be done until its limit."""
     yield Excuse(causes.NOT_YET_DUE, about, since.index, End(time_us=until_us))
+
+
+def no_candidate(about: Subject, since: Event, now: Event) -> Excuses:
+    """A time limit does not run while no node could meet it, such as a partition without a replica that may lead."""
+    yield Excuse(causes.NO_CANDIDATE, about, since.index, End(now.index))
+
+
+def moved_clock(about: Subject, since: Event, until_us: int) -> Excuses:
+    """A node whose wall clock a fault has moved may be late by that error."""
+    yield Excuse(causes.MOVED_CLOCK, about, since.index, End(time_us=until_us))
+
+
+def failed_node(state: SharedState, node: int) -> Excuses:
+    """A node that a permanent fault affects need not catch up after the heal."""
+    if node in state.faults.failed and state.faults.heal:
+        yield Excuse(causes.NODE_MISSING, node, state.faults.heal.index, END_OF_RUN)
+
+
+def no_majority(state: SharedState) -> Excuses:
+    """Nothing that needs a controller or ZooKeeper has to happen once no leader can be elected any more."""
+    if lost_majority(state).reason is not None:
+        yield Excuse(
+            causes.MAJORITY_LOST, WHOLE_CLUSTER, state.faults.heal.index if state.faults.heal else 0, END_OF_RUN
+        )
+
+
+def missing_replica(state: SharedState, name: str, broker: int, is_of_coordinator: bool) -> Excuses:
+    """A fenced broker need not open a log, and a coordinator cannot load one that permanent faults keep unavailable."""
+    survivors = Survivors(state.timeline.header, state)
+    if not state.metadata.is_unfenced(broker) or (is_of_coordinator and survivors.unavailable(key_of(name)).reason):
+        yield Excuse(causes.NODE_MISSING, broker, 0, END_OF_RUN)
+
+
+def departed_member(state: SharedState, coordinator: int) -> Excuses:
+    """Kafka does not answer the SyncGroup of a member that has left its group since."""
+    leaves = []
+    for sync in (one for one in state.exchanges.open_at(ev.GroupRequest, coordinator) if one.api == "sync"):
+        removals = state.timeline.later(sync.index, ev.GroupMemberRemoved, node=coordinator, key=sync.key)
+        leaves.append(next((one.index for one in removals if (one.member, one.why) == (sync.member, "left")), NOW))
+    if leaves:
+        yield Excuse(causes.LEFT_MEMBER, coordinator, max(leaves), END_OF_RUN)
+
+
+def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> Excuses:
+    """A generation gets no assignment if its leader was closed while its JoinGroup waited, and others go on."""
+    senders = {one.member for one in state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)}
+    if senders and generation.leader not in senders:
+        yield Excuse(causes.BUSY_APPLICATION, generation.key, generation.index, End(generation.index))
+
+
+def suspended_rule(state: SharedState, rule: Rule, servers: Collection[int]) -> Excuses:
+    """A step of a procedure suspends a rule while it makes that rule's assumption false, for the nodes concerned."""
+    for suspension in state.policy.suspensions.of(rule):
+        is_general = suspension.node is None or not servers or rule.name in STABILITY
+        until = END_OF_RUN if suspension.end is None else End(suspension.end.index)
+        yield Excuse(causes.SUSPENDED, WHOLE_CLUSTER if is_general else suspension.node, suspension.start.index, until)
 
 
 def tight_timing(state: SharedState, has_slack: bool = True) -> Excuses:
@@ -63,11 +124,45 @@ def pending_offsets(state: SharedState, group: str, timeout: Event) -> Excuses:
             yield Excuse(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
 
 
-def deleted_topic(state: SharedState, name: str) -> Excuses:
+def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Excuses:
     """A topic may be gone, and nothing repairs it, once a request may be deleting it. That spares its successor."""
-    topic = topic_of(name) if "/" in name else name  # "orders-0/<topic id>", or "orders" for all of that name
-    requests = state.deletions(topic, topic_id_of(name)) if "/" in name else state.requests.deletions(topic)
+    # `name` is "orders-0/<topic id>", or "orders" for all of that name. `created` is needed if `state` lacks the topic.
+    topic, requests = name, state.requests.deletions(name)
+    if "/" in name:
+        topic, topic_id = topic_of(name), topic_id_of(name)
+        requests = (
+            state.deletions(topic, topic_id)
+            if created is None
+            else state.requests.deletions_of(topic, topic_id, created)
+        )
     return (Excuse(causes.DELETED_TOPIC, topic, request.invoked, END_OF_RUN) for request in requests)
+
+
+def removed_topic(state: SharedState, name: str) -> Excuses:
+    """A broker may delete a log of a topic that the metadata removes, even before a controller reports that."""
+    if name not in state.metadata.partitions:
+        yield Excuse(causes.DELETED_TOPIC, key_of(name), 0, END_OF_RUN)
+
+
+def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Excuses:
+    """ZooKeeper deletes a topic by its name, so an unfinished deletion can also remove the next topic of that name."""
+    topic_ids = state.metadata.ids_of(topic)
+    for former in topic_ids[: topic_ids.index(topic_id)][-1:] if topic_id in topic_ids else []:
+        if former in state.metadata.removed and state.may_keep_mark(former):
+            yield from deleted_topic(state, topic)
+
+
+def refused_tombstone(group: str, refusal: int) -> Excuses:
+    """The offset of a deleted topic stays if the coordinator's log has refused its tombstone."""
+    yield Excuse(causes.DELETED_TOPIC, group, refusal, END_OF_RUN)
+
+
+def resumed_epoch(state: SharedState, group: str, loads: Sequence[ev.CoordinatorLoaded]) -> Excuses:
+    """In ZooKeeper mode, a coordinator that restarts within its epoch loads an older state, for that epoch."""
+    for first, load in pairwise(loads):
+        start = state.timeline.last(load.index, ev.LeaderStart, node=load.node, key=load.key)
+        if start is not None and start.index > first.index:
+            yield Excuse(causes.RESUMED_EPOCH, group, start.index, END_OF_RUN)
 
 
 def lost_records(
@@ -82,6 +177,26 @@ def lost_records(
         ):
             loss = log.loss_of(entry)
             yield Excuse(causes.LOST_WITH_LOG, log.key, loss.start.event.index if loss else event.index, END_OF_RUN)
+
+
+def abandoned_write(state: SharedState, key: str, records: Iterable[str]) -> Excuses:
+    """A producer's sequence may have a gap once a leader has begun without one of its last records."""
+    for log, entry in (place for record in records for place in state.ledger.written(key, record)):
+        for start in (start for start in log.starts if start.follows(entry) and not start.holds(entry)):
+            yield Excuse(causes.LOST_WITH_LOG, key, start.event.index, END_OF_RUN)
+
+
+def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Excuses:
+    """A broker that still leads a deleted topic of the same name lacks the writes to its successor."""
+    written = [log for record in write.records for log, _ in state.ledger.written(write.key, record)]
+    for name, log in state.ledger.partitions.items():
+        is_former = log.key == write.key and name not in state.metadata.partitions
+        if (
+            is_former
+            and all(log is not other for other in written)
+            and any(one.running for one in log.leaders.values())
+        ):
+            yield Excuse(causes.DELETED_TOPIC, write.key, write.index, End(refusal.index))
 
 
 def shortened_log(log: PartitionLedger, committed: int, offset: int) -> Excuses:

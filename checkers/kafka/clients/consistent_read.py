@@ -21,7 +21,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -118,7 +118,7 @@ class ConsistentRead(BaseChecker):
         before = first_reads.get(entry.offset)
         if before is not None and before[0].record != entry.record:
             required = self.state.ledger.is_required(partition, entry, event)
-            if required and self.state.ledger.is_required(partition, before[0], event):
+            if not self._is_lost(partition, event, entry, before[0]):
                 self.report(
                     CONSISTENT,
                     f"Client process {event.process} read {entry.record} at offset {entry.offset} of "
@@ -128,8 +128,6 @@ class ConsistentRead(BaseChecker):
                     (before[1].index,),
                     key=partition.key,
                 )
-            else:
-                self.withdraw(CONSISTENT, LOST_WITH_LOG)
             if not required:
                 return
         if before is None or before[0] is not entry:
@@ -150,6 +148,11 @@ class ConsistentRead(BaseChecker):
         for entry, read in remaining:
             self._check(partition, newest, entry, read, event)
 
+    def _is_lost(self, partition: PartitionLedger, event: Event, *entries: LogEntry) -> bool:
+        return self.is_excused(
+            CONSISTENT, excuses.lost_records(self.state, partition, entries, event), event, partition.key
+        )
+
     def _check(
         self,
         partition: PartitionLedger,
@@ -162,10 +165,7 @@ class ConsistentRead(BaseChecker):
         if start is None or not start.follows(entry):
             return
         held = start.entries[entry.offset].record if entry.offset < len(start.entries) else None
-        if held == entry.record:
-            return
-        if not self.state.ledger.is_required(partition, entry, event):
-            self.withdraw(CONSISTENT, LOST_WITH_LOG)
+        if held == entry.record or self._is_lost(partition, event, entry):
             return
         difference = "with a log that ends before that record" if held is None else f"with {held} at that offset"
         self.report(

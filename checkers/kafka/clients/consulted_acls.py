@@ -21,7 +21,8 @@ from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
 from fencepost.checkers.kafka.deadlines import metadata_spread_us
-from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -153,10 +154,13 @@ class ConsultedAcls(BaseChecker):
             if principal in self._super_users:
                 continue
             certain = [acl for acl in acls.values() if not acl.is_in_doubt]
-            created = next((one.event for one in certain if self._has_spread(one, invocation)), None)
-            if created is None:
-                self.withdraw(CONSULTED, NOT_YET_DUE if certain else NOT_OBSERVED)
-            else:
+            if not certain:
+                self.withdraw(CONSULTED, NOT_OBSERVED)
+                continue
+            spread_us, created = min((self._spread_us(one, invocation), one.event) for one in certain)
+            if not self.is_excused(
+                CONSULTED, excuses.not_yet_due(resource, created, spread_us - 1), event, resource, began=invocation
+            ):
                 self.report(
                     CONSULTED,
                     f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but no "
@@ -167,25 +171,25 @@ class ConsultedAcls(BaseChecker):
                     key=resource,
                 )
 
-    def _has_spread(self, created: _Created, request: Event) -> bool:
-        """Whether every broker that can have served the request had the ACL when it began."""
+    def _spread_us(self, created: _Created, request: Event) -> int:
+        """Return a time by which every broker that can serve the request has the ACL; if unknown, one after it."""
         header = self.header
         timeline = self.state.timeline
         spread_us = created.event.time_us + metadata_spread_us(header)
         if spread_us <= min(self._first_fault_us, request.time_us):
-            return True
+            return spread_us
         brokers = sorted({*header.brokers, *(state.node for state in timeline.all(ev.BrokerState))})
         if header.mode == KRAFT and created.event.index < request.index:
             running = [broker for broker in brokers if not timeline.stopped(broker, request.index)]
             last = [timeline.earlier(request.index, ev.MetadataApplied, node=broker) for broker in running]
             ends = [next((one.end_offset for one in each if one.role == "broker"), -1) for each in last]
-            return min(ends, default=-1) >= created.end
+            return request.time_us + (min(ends, default=-1) < created.end)
         if header.mode != ZK or created.event.key in self._unnotified:
-            return False
+            return request.time_us + 1
         # ZooKeeper mode: all servers must have been free of faults for as long as they may need to reconnect.
         settle_us = sum(header.recovery_us.get(name, 0) for name in ("connections", "quorum", "brokers"))
         needs = Needs((*brokers, *header.zookeepers), settle_us=settle_us, not_before_us=spread_us)
-        return self.state.faults.ready_since(needs) <= request.time_us
+        return self.state.faults.ready_since(needs)
 
 
 def _acl(change: ev.AclChange) -> _Acl:

@@ -22,8 +22,8 @@ out. If it was accepted, it may or may not be visible. A note counts both cases.
 fetch without `requireStable` may be stale until the high watermark covers what the coordinator loaded. Offsets in
 ZooKeeper or in transactions have rules of their own.
 
-*CommittedOffsetLinearizable*, *CommitGenerationLinearizable.* An epoch in which the coordinator loaded the group's
-partition more than once is counted as not checked.
+*CommittedOffsetLinearizable*, *CommitGenerationLinearizable.* A breach in an epoch in which the coordinator restarted
+and loaded the group's partition again is counted as not checked.
 """
 
 from dataclasses import dataclass
@@ -38,7 +38,7 @@ from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
 from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingChecker
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.checkers.policy.causes import RESUMED_EPOCH
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
@@ -208,31 +208,17 @@ class ClientOffsets(SearchingChecker):
         if self._last is not None and self.is_applicable:
             resolved = sum(accepted.ret is None for commits in self._accepted.values() for accepted in commits.values())
             for (group, epoch), fetches in self._fetched.items():
-                if not self._was_resumed(group, epoch):
-                    self.compared(OFFSETS)
-                    self._check(group, epoch, fetches, self._last)
-                else:
-                    self.skip(OFFSETS, RESUMED_EPOCH)
+                self.compared(OFFSETS)
+                self._check(group, epoch, fetches, self._last)
             for (group, epoch), joins in self._joins.items():
-                if not self._was_resumed(group, epoch):
-                    self.compared(GENERATIONS)
-                    self._check_generations(group, epoch, joins, self._last)
-                else:
-                    self.skip(GENERATIONS, RESUMED_EPOCH)
+                self.compared(GENERATIONS)
+                self._check_generations(group, epoch, joins, self._last)
             if self._unknown:
                 self.notes.append(
                     f"the coordinators accepted {resolved} of {count(self._unknown, 'indeterminate commit')}; "
                     "only accepted commits may have become visible"
                 )
         return super().finish()
-
-    def _was_resumed(self, group: str, epoch: int) -> bool:
-        """Whether the group was loaded twice in this epoch, because its broker began that leader epoch twice."""
-        loads = self._loads.get((self._partition_of.get(group, ""), epoch), [])
-        if len(loads) < 2:
-            return False
-        start = self.state.timeline.last(loads[-1].index, ev.LeaderStart, node=loads[-1].node, key=loads[-1].key)
-        return start is not None and start.index > loads[0].index
 
     def _check(self, group: str, epoch: int, fetches: list[_Fetch], end: Event) -> None:
         commits = list(self._accepted.get((group, epoch), {}).values())
@@ -273,6 +259,9 @@ class ClientOffsets(SearchingChecker):
             self._report(GENERATIONS, group, epoch, "commits and generations", failed, end)
 
     def _report(self, rule: Rule, group: str, epoch: int, what: str, failed: FailedSearch, end: Event) -> None:
+        loads = self._loads.get((self._partition_of.get(group, ""), epoch), [])
+        if self.is_excused(rule, excuses.resumed_epoch(self.state, group, loads), end, group):
+            return
         counterexample = failed.counterexample
         operation = counterexample.operation
         events: list[Event] = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]

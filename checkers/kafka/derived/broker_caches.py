@@ -12,7 +12,7 @@ the settings of a deleted topic. Each partition state that it is sent must have 
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 from types import MappingProxyType
 from typing import Any
@@ -25,8 +25,9 @@ from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.registers.reads import differences
 from fencepost.checkers.kafka.registers.rules import COMMITTED
-from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED
-from fencepost.checkers.state.majorities import lost_majority
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -193,14 +194,10 @@ class BrokerCaches(RowChecker):
         known = [broker for broker in self.state.metadata.brokers if broker not in unsettled]
         expected = {f"broker/{broker}": -1 for broker in known if not self.state.metadata.brokers[broker].fenced}
         for report in (one for one in self._reports.values() if one.time_us == event.time_us):
-            if report.node in self.state.faults.failed:
-                self.skip(METADATA, NODE_MISSING)
-            elif (reason := lost_majority(self.state).reason) is not None:
-                self.skip(METADATA, reason)
-            else:
-                names = set(_names(report.rows, "broker/", "")) - {f"broker/{broker}" for broker in unsettled}
-                rows = {name: report.rows[name] for name in sorted(names)}
-                self.compare(METADATA, report, rows, expected, "the registrations with the quorum")
+            names = set(_names(report.rows, "broker/", "")) - {f"broker/{broker}" for broker in unsettled}
+            rows = {name: report.rows[name] for name in sorted(names)}
+            source = "the registrations with the quorum"
+            self.compare(METADATA, report, rows, expected, source, excuses=cut_off(self.state, report.node))
 
     @handles(INVOKE, OK)
     def _on_read(self, event: ev.DescribeTopics | ev.DescribeAcls) -> None:
@@ -249,6 +246,12 @@ class BrokerCaches(RowChecker):
                 )
         self._sent.clear()
         return super().finish()
+
+
+def cut_off(state: SharedState, broker: int) -> Iterator[Excuse]:
+    """Yield the exceptions of a broker that no news can reach any more."""
+    yield from excuses.failed_node(state, broker)
+    yield from excuses.no_majority(state)
 
 
 def _names(rows: Iterable[str], prefix: str, suffix: str) -> list[str]:

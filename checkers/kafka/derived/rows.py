@@ -12,7 +12,7 @@ The history has neither a broker's metadata log nor the data of znodes, so the n
 A ZooKeeper server's sessions are compared with the history: a tree has no session that was closed.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Any
 
@@ -21,6 +21,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy.excuses import Excuse
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -46,13 +47,14 @@ class RowChecker(BaseChecker):
         expected: Mapping[str, Any],
         source: str,
         is_on_one_branch: bool = False,
+        excuses: Iterable[Excuse] = (),
     ) -> None:
         """Count a check, and report it unless `rows` equals `expected`.
 
         source: where `expected` comes from.
         """
         self.compared(rule)
-        if rows == expected:
+        if rows == expected or self.is_excused(rule, excuses, event):
             return
         names = sorted(name for name in {**rows, **expected} if rows.get(name) != expected.get(name))
         differences = [

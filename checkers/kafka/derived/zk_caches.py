@@ -21,13 +21,13 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.derived.broker_caches import BROKER_CACHE
+from fencepost.checkers.kafka.derived.broker_caches import BROKER_CACHE, cut_off
 from fencepost.checkers.kafka.derived.metadata import METADATA
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_OBSERVED
-from fencepost.checkers.state.majorities import lost_majority
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_changes import Change, ZnodeChanges, mirrored_path
 from fencepost.histories import vocabulary as ev
@@ -118,14 +118,9 @@ class ZkCaches(RowChecker):
     def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd | ev.MigrationStep) -> None:
         # Earlier releases report the caches at each step of a migration too.
         for report in () if isinstance(event, ev.MigrationStep) else self._reports:
-            if report.node in self.state.faults.failed:
-                self.skip(METADATA, NODE_MISSING)  # A permanent fault keeps the news from it.
-            elif isinstance(event, ev.ControllerReady):
-                self._check(report, self._known_until(_MIRRORED[report.what], self._claims[event.node].time_us))
-            elif (reason := lost_majority(self.state).reason) is not None:
-                self.skip(METADATA, reason)  # Nobody can read the znodes.
-            else:
-                self._check(report, self._known_until(_MIRRORED[report.what], event.time_us - GRACE_US))
+            is_ready = isinstance(event, ev.ControllerReady)
+            until_us = self._claims[event.node].time_us if is_ready else event.time_us - GRACE_US
+            self._check(report, self._known_until(_MIRRORED[report.what], until_us))
         self._reports.clear()
 
     def _known_until(self, prefixes: tuple[str, ...], until_us: int) -> _Known:
@@ -145,25 +140,27 @@ class ZkCaches(RowChecker):
             # A broker in KRaft mode has no znode. `BrokerCaches` compares these rows with the quorum's registrations.
             prefixes = tuple(prefix for prefix in prefixes if prefix != "broker/")
         if report.what == _CACHE:
-            hosted = self._hosted_topics(report.node, known.unsettled | being_deleted)
+            hosted = self._hosted_topics(report.node, known.unsettled.union(being_deleted))
             prefixes += tuple(f"config/topic/{topic}/" for topic in hosted)
         rows = _only(report.rows, prefixes, known.unsettled)
         expected = _only(self._replay.rows, prefixes, known.unsettled)
         if report.what == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
-        reason = None
-        for name in sorted(name for name in {*rows, *expected} if rows.get(name) != expected.get(name)):
-            if name in being_deleted:
-                reason = DELETED_TOPIC
-            elif report.what == _CACHE and self._may_have_missed(name, report, known.until_us):
-                reason = NOT_OBSERVED
-            else:
-                continue
-            rows[name] = expected[name] = None
-        if reason is not None and rows == expected:
-            self.skip(METADATA, reason)
-        else:
-            self.compare(METADATA, report, rows, expected, "the znodes")
+        different = sorted(name for name in {*rows, *expected} if rows.get(name) != expected.get(name))
+        left = [name for name in different if name not in being_deleted]
+        wrong = [
+            name for name in left if report.what != _CACHE or not self._may_have_missed(name, report, known.until_us)
+        ]
+        if left and not wrong:
+            self.skip(METADATA, NOT_OBSERVED)
+            return
+        if different and not left:
+            self.compared(METADATA)
+            name = being_deleted[different[0]]
+            if self.is_excused(METADATA, excuses.deleted_topic(self.state, name), report, topic_of(name)):
+                return
+        shown = [{name: side[name] for name in wrong or different if name in side} for side in (rows, expected)]
+        self.compare(METADATA, report, shown[0], shown[1], "the znodes", excuses=cut_off(self.state, report.node))
 
     def _may_have_missed(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""
@@ -179,16 +176,17 @@ class ZkCaches(RowChecker):
         start = self.state.timeline.last(report.index, ev.NodeStarted, node=report.node)
         return start is None or start.time_us <= change.time_us + lag_us
 
-    def _rows_being_deleted(self) -> set[str]:
-        """Return the rows of the topics whose deletion was requested.
+    def _rows_being_deleted(self) -> dict[str, str]:
+        """Return the rows of the topics whose deletion was requested, each with the name of such a topic's log.
 
         A topic's znodes are deleted one by one, and only the last deletion has a record.
         """
-        names: set[str] = set()
+        names: dict[str, str] = {}
         for topic_id, created in self.state.metadata.created.items():
             topic = self._replay.rows.get(f"topic name/{topic_id}")
             if topic is not None and self.state.requests.is_deletion_requested(topic, topic_id, created):
-                names.update(name for name in self._replay.rows if name.endswith((topic_id, f"topic/{topic}")))
+                rows = (name for name in self._replay.rows if name.endswith((topic_id, f"topic/{topic}")))
+                names.update(dict.fromkeys(rows, f"{topic}-0/{topic_id}"))
         return names
 
     def _hosted_topics(self, broker: int, changed: Collection[str]) -> list[str]:

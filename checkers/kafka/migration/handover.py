@@ -25,7 +25,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -129,11 +129,8 @@ class Handover(MigrationChecker):
         for entry, value in self._claimed.items():
             if entry[:2] == ("config", "topic") and ("topic", entry[2]) not in self._claimed and entry not in taken:
                 continue  # An unfinished creation has left these settings without a topic.
-            if taken.get(entry) != value and self._may_be_deleted(entry):
-                self.skip(WHOLE, DELETED_TOPIC)
-                continue
             self.compared(WHOLE)
-            if taken.get(entry) != value:
+            if taken.get(entry) != value and not self._may_be_deleted(entry, event):
                 self.report(
                     WHOLE,
                     f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
@@ -157,7 +154,7 @@ class Handover(MigrationChecker):
         """Whether it is a partition of one of ZooKeeper's topics. The history shows it only once it has a state."""
         return entry[0] in ("replicas", "state") and entry[1] in self._zookeeper.topics
 
-    def _may_be_deleted(self, entry: Entry) -> bool:
+    def _may_be_deleted(self, entry: Entry, event: Event) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""
         match entry:
             case ("topic", name) | ("config", "topic", name, _):
@@ -167,4 +164,6 @@ class Handover(MigrationChecker):
             case _:
                 return False
         id_at_claim, created = self._created_at_claim.get(topic, ("", 0))
-        return self.state.requests.is_deletion_requested(topic, id_at_claim, created)
+        return self.is_excused(
+            WHOLE, excuses.deleted_topic(self.state, f"{topic}-0/{id_at_claim}", created), event, topic
+        )

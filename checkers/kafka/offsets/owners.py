@@ -25,7 +25,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
-from fencepost.checkers.policy.causes import NOT_OBSERVED, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -175,8 +176,8 @@ class OffsetOwners(BaseChecker):
             if found == offset:
                 continue
             is_committing = any(one.offsets is None or partition in one.offsets for one in overlapping)
-            if is_committing or (last is not None and last.zxid > zxids[partition]):
-                self.withdraw(AGREE, NOT_YET_DUE)
+            may_lag = is_committing or (last is not None and last.zxid > zxids[partition])
+            if may_lag and self.is_excused(AGREE, excuses.not_yet_due(event.key, last or event, event.time_us), event):
                 continue
             self.report(
                 AGREE,

@@ -25,9 +25,11 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
-from fencepost.checkers.policy.causes import MOVED_CLOCK
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import NodeStarted, NodeStopped, RaftFetch, RaftState, RaftVoters
 
@@ -99,9 +101,12 @@ class StaleLeader(DeadlineChecker):
         if 0 < needed <= len(fetches):
             self.restart(self._resignation, max(start, fetches[-needed]), node)
 
-    def _resignation_needs(self, clock: Clock) -> Iterator[Needs]:
+    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
         if self.state.faults.has_moved_clock(clock.node):
-            self.skip_clock(self._resignation, clock, MOVED_CLOCK)
+            yield from excuses.moved_clock(clock.node, clock.start, event.time_us)
+        yield from super()._excuses(deadline, clock, event)
+
+    def _resignation_needs(self, clock: Clock) -> Iterator[Needs]:
         if others := len(set(self.state.voters.of(clock.node)) - {clock.node}):
             yield Needs((clock.node,), extra_us=self._window_us if others > 2 else 0, only_timers=True)
 

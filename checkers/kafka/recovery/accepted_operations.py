@@ -14,7 +14,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ZK, Layer
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, NOT_YET_DUE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -102,11 +102,8 @@ class AcceptedOperations(RecoveryChecker):
                 self._check(has_ended, "reassignment", key_of(name), change, end, survivors.no_leader(name))
 
     def _check(self, has_ended: bool, noun: str, key: str, since: Event, end: Event, cause: Cause) -> None:
-        if not has_ended and since.time_us > end.time_us - GRACE_US:
-            self.skip(ENDS, NOT_YET_DUE)
-            return
         self.compared(ENDS)
-        if not has_ended and self.is_new(noun, key):
+        if not has_ended and not self.is_recent(ENDS, key, since, GRACE_US) and self.is_new(noun, key):
             claim = self.state.timeline.last(end.index, ev.ControllerClaimed)
             who = "no controller has" if claim is None else f"the controller, broker {claim.node}, has not"
             what = f"{who} completed the {noun} of {key}, which has been due since {seconds(since.time_us)}"

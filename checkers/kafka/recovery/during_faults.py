@@ -45,7 +45,8 @@ from fencepost.checkers.core.rule import MIGRATION, ZK, Layer
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
-from fencepost.checkers.policy.causes import DELETED_TOPIC, Reason
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.majorities import lost_majority
@@ -58,7 +59,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, RecoveryPart
-from fencepost.histories.partition_names import key_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 
@@ -439,14 +440,12 @@ class DuringFaults(DeadlineChecker):
 
     # --- what each deadline needs -------------------------------------------------------------------------------------
 
-    def exemption(self, clock: Clock) -> Reason | None:
-        """Return why a missed deadline is not reported (a deleted topic or a lost majority), or None.
-
-        A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion.
-        """
-        if clock.key and self.state.is_deletion_requested(clock.key):
-            return DELETED_TOPIC
-        return lost_majority(self.state).reason if self.state.faults.heal else None
+    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
+        if clock.key:  # A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion.
+            yield from excuses.deleted_topic(self.state, clock.key if "/" in clock.key else topic_of(clock.key))
+        if self.state.faults.heal:
+            yield from excuses.no_majority(self.state)
+        yield from super()._excuses(deadline, clock, event)
 
     def _activation_needs(self, clock: Clock) -> list[Needs]:
         if self._is_zookeeper_mode:

@@ -25,7 +25,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
-from fencepost.checkers.policy.causes import BUSY_APPLICATION, LEFT_MEMBER, NODE_MISSING, Cause
+from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -155,37 +156,21 @@ class UnfinishedWork(RecoveryChecker):
 
         A request that timed out before the heal has had the whole recovery period to complete or fail.
         """
-        if event.node in heal.outside:
-            self.skip(ANSWERED, NODE_MISSING)
-            return
-        if event.request == "SyncGroupRequest" and self._have_senders_left(event.node):
-            self.skip(ANSWERED, LEFT_MEMBER)
-            return
         self.compared(ANSWERED)
-        if event.timed_out_us <= heal.time_us:
+        left = excuses.departed_member(self.state, event.node) if event.request == "SyncGroupRequest" else ()
+        if event.timed_out_us <= heal.time_us and not self.is_excused(ANSWERED, left, event):
             message = (
                 f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
             )
             self.report(ANSWERED, message, event, cause=self._cause(event.node))
 
-    def _have_senders_left(self, node: int) -> bool:
-        """Whether each SyncGroup that waits at a coordinator is of a member that has left since."""
-        syncs = [one for one in self.state.exchanges.open_at(ev.GroupRequest, node) if one.api == "sync"]
-        return bool(syncs) and all(
-            any(
-                (removal.member, removal.why) == (sync.member, "left")
-                for removal in self.state.timeline.later(sync.index, ev.GroupMemberRemoved, node=node, key=sync.key)
-            )
-            for sync in syncs
-        )
-
     def _check_reassignments(self, end: Event) -> None:
         for request, response in self._acknowledged:
-            if request.is_committed(response):
-                self.compared(REASSIGNMENT)
-            elif response.time_us <= end.time_us - WORK_GRACE_US:
-                self.compared(REASSIGNMENT)
+            self.compared(REASSIGNMENT)
+            if not request.is_committed(response) and not self.is_recent(
+                REASSIGNMENT, response.key, response, WORK_GRACE_US
+            ):
                 what = (
                     f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
                     f"although that reassignment was acknowledged at {seconds(response.time_us)}"
@@ -206,7 +191,7 @@ class UnfinishedWork(RecoveryChecker):
             stops = timeline.later(
                 start.index if start else -1, ev.FollowerStart, ev.ReplicaStopped, node=node, key=key
             )
-            if (deposed := next(stops, None)) and max(deposed.time_us, load.time_us) <= end.time_us - WORK_GRACE_US:
+            if (deposed := next(stops, None)) and not self.is_recent(RESIGNS, key, max(deposed, load), WORK_GRACE_US):
                 what = f"broker {node} has the groups of {key} loaded. It stopped leading at {seconds(deposed.time_us)}"
                 self.report_unrecovered(
                     RESIGNS, what, load.index, deposed.index, node=node, key=key, cause=self._cause(node)
@@ -221,12 +206,14 @@ class UnfinishedWork(RecoveryChecker):
         for group, due in joins.items():
             is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
             is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
+            self.compared(REBALANCE)
             if len(due) < _FRUITLESS_GENERATIONS or not is_late or is_assigned:
-                self.compared(REBALANCE)
-            elif sum(not self._is_leader_gone(one) for one in due) < _FRUITLESS_GENERATIONS:
-                self.skip(REBALANCE, BUSY_APPLICATION)
-            else:
-                self.compared(REBALANCE)
+                continue
+            self.compared(REBALANCE, len(due))
+            led = [
+                one for one in due if not self.is_excused(REBALANCE, excuses.silent_group_leader(self.state, one), one)
+            ]
+            if len(led) >= _FRUITLESS_GENERATIONS:
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
                 first = due[0]
                 last = due[-1]
@@ -251,16 +238,6 @@ class UnfinishedWork(RecoveryChecker):
     @handles(OK)
     def _on_added(self, event: ev.AddController) -> None:
         self.compared(ADDITION)
-
-    def _is_leader_gone(self, generation: ev.GroupGeneration) -> bool:
-        """Whether the group's leader has been silent since this generation began, while other members have not.
-
-        A consumer that is closed while its JoinGroup waits can still be chosen as the leader.
-        """
-        senders = {
-            one.member for one in self.state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)
-        }
-        return bool(senders) and generation.leader not in senders
 
     def _cause(self, node: int | None, *partitions: str) -> Cause:
         """Return why this node, or the cluster for these partitions, cannot do its work."""

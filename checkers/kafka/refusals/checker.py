@@ -197,8 +197,10 @@ class FalseRefusals(RecoveryChecker):
     def _check_sequence(self, request: FailedRequest, refused: ev.Produce) -> None:
         if (overtaking := self._sequences.overtaking(refused)) is not NO_CAUSE:
             self._report(request, "the client had sent its batches in order", overtaking)
-        elif (reason := self._sequences.why_gap(refused)) is not None:
-            self.withdraw(FALSE_REFUSAL, reason)
+        elif self._is_excused(FALSE_REFUSAL, request, self._sequences.excuses_of(refused)):
+            return
+        elif self._sequences.is_in_doubt(refused):
+            self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
         else:
             self._report(request, "none of the client's writes to that partition had failed or was lost since its last")
 

@@ -1,14 +1,14 @@
 """Explains why a leader has refused a batch of an idempotent producer as out of order."""
 
+from collections.abc import Iterator
+
 from fencepost.checkers.policy.causes import (
-    DELETED_TOPIC,
-    LOST_WITH_LOG,
     NO_CAUSE,
-    NOT_OBSERVED,
     OVERTAKEN_BATCH,
     Cause,
-    Reason,
 )
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -81,37 +81,15 @@ class Sequences:
                 return Cause(OVERTAKEN_BATCH, words, (append.index,))
         return NO_CAUSE
 
-    def why_gap(self, refused: ev.Produce) -> Reason | None:
-        """Return why the leader's log can have a gap before the refused batch, or None."""
-        writer = self._writer_of(refused)
-        if self._has_leader_lacked(refused, self._last_writes.get(writer)):
-            return LOST_WITH_LOG
-        if self._has_former_topic_lacked(self._last_writes.get(writer)):
-            return DELETED_TOPIC
-        return NOT_OBSERVED if writer in self._in_doubt else None
+    def excuses_of(self, refused: ev.Produce) -> Iterator[Excuse]:
+        """Yield the exceptions for which the leader's log can have a gap before the refused batch."""
+        last = self._last_writes.get(self._writer_of(refused))
+        yield from excuses.abandoned_write(self.state, refused.key, [*refused.records, *(last.records if last else ())])
+        yield from excuses.former_topic(self.state, last, refused) if last else ()
 
-    def _has_former_topic_lacked(self, last: ev.Produce | None) -> bool:
-        """Whether a broker still leads a deleted topic of this name, without the last acknowledged write."""
-        if last is None:
-            return False
-        ledger = self.state.ledger
-        written = [partition for record in last.records for partition, _ in ledger.written(last.key, record)]
-        return any(
-            leader.running
-            for name, former in ledger.partitions.items()
-            if former.key == last.key and name not in self.state.metadata.partitions
-            if all(former is not partition for partition in written)
-            for leader in former.leaders.values()
-        )
-
-    def _has_leader_lacked(self, refused: ev.Produce, last: ev.Produce | None) -> bool:
-        """Whether a leader began without a record of the refused write, or of the client's last acknowledged one."""
-        records = [*refused.records, *last.records] if last else refused.records
-        return any(
-            partition.is_abandoned(entry)
-            for record in records
-            for partition, entry in self.state.ledger.written(refused.key, record)
-        )
+    def is_in_doubt(self, refused: ev.Produce) -> bool:
+        """Whether an earlier write of that client has failed, so that its sequence is unknown."""
+        return self._writer_of(refused) in self._in_doubt
 
 
 def _overtaken(write: ev.Produce) -> list[str]:

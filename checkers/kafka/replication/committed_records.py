@@ -33,7 +33,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, UNANSWERED_ATTEMPT, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, UNANSWERED_ATTEMPT, Cause
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -135,11 +136,8 @@ class CommittedRecords(BaseChecker):
         if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
         earlier = [deletion for deletion in requests.deletions(partition.topic) if deletion.invoked < removal.event]
-        topic_ids = self.state.metadata.ids_of(partition.topic)
-        before = topic_ids[: topic_ids.index(partition.topic_id)][-1:] if partition.topic_id in topic_ids else []
-        is_by_mark = any(old in self.state.metadata.removed and self.state.may_keep_mark(old) for old in before)
-        if is_by_mark and earlier and request is None:
-            self.withdraw(LASTS, DELETED_TOPIC)
+        marks = excuses.deletion_mark(self.state, partition.topic, partition.topic_id)
+        if request is None and self.is_excused(LASTS, marks, applied, partition.topic):
             return
         message = (
             f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "

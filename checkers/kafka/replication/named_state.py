@@ -14,7 +14,9 @@ the last second are not yet due. A leader has one more second to load its groups
 """
 
 from collections import defaultdict
+from collections.abc import Iterator
 from enum import StrEnum
+from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -22,14 +24,14 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.derived.broker_caches import cut_off
 from fencepost.checkers.kafka.recovery import final_state
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US, WORK_GRACE_US
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NODE_MISSING, NOT_YET_DUE, Reason
+from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.event_index import NOW
-from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
@@ -121,13 +123,15 @@ class NamedState(BaseChecker):
     def _check_deletion(self, deletion: ev.ReplicaStopped) -> None:
         """Report a deleted log, unless the metadata removes that replica in the same leader epoch or a later one."""
         name, broker = identity(deletion.key, deletion.topic_id), deletion.node
-        if name not in self.state.metadata.partitions:
-            self.withdraw(EXISTS, DELETED_TOPIC)
+        states = self._versions.get(name, [])
+        versions = [version for version in states if version.state.leader_epoch >= deletion.leader_epoch]
+        if any(_is_leaving(state, broker) for state, _ in versions):
             return
-        versions = [version for version in self._versions[name] if version.state.leader_epoch >= deletion.leader_epoch]
-        if not versions:
-            self.withdraw(EXISTS, NOT_YET_DUE)
-        elif not any(_is_leaving(state, broker) for state, _ in versions) and self.is_new(name, broker):
+        found = excuses.removed_topic(self.state, name)
+        # The broker has learnt of that epoch before any controller has reported it.
+        unreported = () if versions else excuses.not_yet_due(deletion.key, deletion, deletion.time_us)
+        if not self.is_excused(EXISTS, chain(found, unreported), deletion) and states and self.is_new(name, broker):
+            versions = versions or states[-1:]
             # The message shows the last of these states before the deletion, or else the first one after it.
             state, shown = next(
                 (version for version in reversed(versions) if version.event.index < deletion.index), versions[0]
@@ -154,9 +158,8 @@ class NamedState(BaseChecker):
                 if lack is None:
                     continue
                 grace_us = WORK_GRACE_US if lack is _Lack.COORDINATOR else GRACE_US
-                if (reason := self._why_not_due(name, node, end.time_us - grace_us)) is not None:
-                    self.withdraw(EXISTS, reason)
-                elif self.is_new(name, node):
+                is_excused = self.is_excused(EXISTS, self._excuses(name, node, grace_us), end, node, topic_of(name))
+                if not is_excused and self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
                     self.report(
                         EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1].event
@@ -186,23 +189,14 @@ class NamedState(BaseChecker):
         is_loaded = isinstance(last, loaded) and self.state.timeline.following(last, ev.NodeStopped) is None
         return None if is_loaded else _Lack.COORDINATOR
 
-    def _why_not_due(self, name: str, node: int, due_us: int) -> Reason | None:
-        """Return why a broker need not have its log or role at the end of the run, or None if it must.
-
-        due_us: only changes up to this time are due.
-        """
-        if node in self.state.faults.failed or not self.state.metadata.is_unfenced(node):
-            return NODE_MISSING
-        if self.state.is_deletion_requested(name):
-            return DELETED_TOPIC
-        changed_us = max(self._versions[name][-1].event.time_us, self.state.faults.healthy_since([node]))
-        if changed_us > due_us:
-            return NOT_YET_DUE
-        # Permanent faults may have left the quorum without a majority, or a coordinator's partition unavailable.
-        survivors = Survivors(self.header, self.state)
-        return lost_majority(self.state).reason or (
-            survivors.unavailable(key_of(name)).reason if topic_of(name) in _COORDINATORS else None
-        )
+    def _excuses(self, name: str, node: int, grace_us: int) -> Iterator[Excuse]:
+        """Yield the exceptions for which a broker need not have its log or role at the end of the run."""
+        change = self._versions[name][-1].event
+        changed_us = max(change.time_us, self.state.faults.healthy_since([node]))
+        yield from cut_off(self.state, node)
+        yield from excuses.missing_replica(self.state, name, node, topic_of(name) in _COORDINATORS)
+        yield from excuses.deleted_topic(self.state, name)
+        yield from excuses.not_yet_due(node, change, changed_us + grace_us - 1)
 
 
 def _is_leaving(state: PartitionMetadata, broker: int) -> bool:

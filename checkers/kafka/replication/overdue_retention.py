@@ -9,7 +9,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
-from fencepost.checkers.policy.causes import MOVED_CLOCK, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_TIME, SEGMENT_TIME
@@ -54,17 +55,18 @@ class OverdueRetention(RecoveryChecker):
                 continue
             if RemoteTier(self.header, self.state).is_tiered(name):
                 continue  # TieringCatchesUp checks both of its tiers.
-            if recovered is None or state.leader < 0 or end.time_us <= self._due_us(state.leader, recovered):
-                self.skip(EXPIRED_DELETED, NOT_YET_DUE)
+            if recovered is None or state.leader < 0:
+                self.skip(EXPIRED_DELETED, NOT_OBSERVED)
             else:
                 self._check(name, state.leader, recovered)
 
     def _due_us(self, broker: int, recovered: Event) -> int:
         """Return by when the broker has looked at its logs since the recovery."""
         timing, faults = self.header.timing, self.state.faults
-        punctual_us = max(faults.ready_since(Needs((broker,), only_timers=True)), faults.healthy_since((broker,)))
+        # A moved wall clock delays no timer. `_check` allows for its error.
+        timers_us = 0 if faults.has_moved_clock(broker) else faults.ready_since(Needs((broker,), only_timers=True))
         wait_us = max(timing["log_initial_task_delay_us"], timing["log_retention_check_interval_us"])
-        return max(recovered.time_us, punctual_us) + wait_us
+        return max(recovered.time_us, timers_us, faults.healthy_since((broker,))) + wait_us
 
     def _check(self, name: str, leader: int, recovered: Event) -> None:
         self.compared(EXPIRED_DELETED)
@@ -82,10 +84,12 @@ class OverdueRetention(RecoveryChecker):
         segment_us = settings.numbers(leader, name, SEGMENT_TIME, first.index)[-1]
         # Each former leader has stamped its records with its own clock.
         error_us = self.state.clocks.error_us((start.node for start in partition.starts), 0, recovered.time_us)
-        overdue_us = recovered.time_us - first.time_us - retentions_us[-1] - segment_us
-        if 0 < overdue_us <= 2 * error_us:
-            self.withdraw(EXPIRED_DELETED, MOVED_CLOCK)
-        elif overdue_us > 0:
+        expiry_us = first.time_us + retentions_us[-1] + segment_us
+        wait_us = self._due_us(leader, recovered) - recovered.time_us + 1
+        if recovered.time_us <= expiry_us or self.is_recent(EXPIRED_DELETED, partition.key, recovered, wait_us):
+            return
+        skew = excuses.moved_clock(partition.key, first, expiry_us + 2 * error_us)
+        if not self.is_excused(EXPIRED_DELETED, skew, recovered, partition.key):
             what = (
                 f"broker {leader} still has offset {log.start} of {partition.key}, which it appended at "
                 f"{seconds(first.time_us)}, although retention.ms is {seconds(retentions_us[-1])}"

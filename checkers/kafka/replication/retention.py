@@ -32,10 +32,10 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
-from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME
@@ -362,18 +362,15 @@ class Retention(BaseChecker):
         # A new process follows only once it has registered, and for that it needs a controller.
         started = timeline.last(NOW, ev.NodeStarted, node=log.node)
         has_restarted = started is not None and followed is not None and started.index > followed.index
-        is_locked_out = has_restarted and lost_majority(self.state).reason is not None
-        if not log.hosted or healthy_us > end.time_us or is_locked_out:
-            self.skip(RETURNS, NODE_MISSING)
-        elif (
-            followed is None
-            or passed is None
-            or followed.leader_epoch != leader.epoch
-            or end.time_us - max(healthy_us, followed.time_us, passed.time_us) < self.header.recovery_us["replicas"]
-        ):
-            self.skip(RETURNS, NOT_YET_DUE)
-        else:
-            self.compared(RETURNS)
+        if not log.hosted or followed is None or passed is None or followed.leader_epoch != leader.epoch:
+            self.skip(RETURNS, NOT_OBSERVED)  # Other rules demand that it follows this leader.
+            return
+        self.compared(RETURNS)
+        due_us = max(healthy_us, followed.time_us, passed.time_us) + self.header.recovery_us["replicas"]
+        found = [excuse for node in (log.node, leader.node) for excuse in excuses.failed_node(self.state, node)]
+        found += excuses.no_majority(self.state) if has_restarted else ()
+        found += excuses.not_yet_due(log.node, followed, due_us - 1)
+        if not self.is_excused(RETURNS, found, end, log.node, leader.node):
             self.report(
                 RETURNS,
                 f"At {seconds(end.time_us)} the log of replica {log.node} of {partition.key} still ended at offset "

@@ -17,7 +17,7 @@ from fencepost.checkers.core.rule import MECHANISM
 from fencepost.checkers.kafka.deadlines import RecoveryChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.kafka.tiered_storage.segments import tiering_rule
-from fencepost.checkers.policy.causes import NO_CAUSE, NOT_YET_DUE
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED
 from fencepost.checkers.state.partition_ledger import PartitionLedger, RemoteCopy
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
@@ -106,8 +106,8 @@ class TieringProgress(RecoveryChecker):
                 if copy.is_stored:
                     self._check_listed(copy)
         for local in self.state.timeline.all(ev.LocalSegments):
-            if self._recovery is None or end.time_us < self._due_us(local, self._recovery):
-                self.skip(CATCHES_UP, NOT_YET_DUE)
+            if self._recovery is None:
+                self.skip(CATCHES_UP, NOT_OBSERVED)
             else:
                 self._check_leader(local, self._recovery)
 
@@ -142,7 +142,8 @@ class TieringProgress(RecoveryChecker):
         self.compared(CATCHES_UP)
         partition = self.state.ledger.of(local)
         what = self._local_backlog(partition, local, recovery) or self._remote_backlog(partition, local, recovery)
-        if what is not None:
+        wait_us = self._due_us(local, recovery) - recovery.time_us
+        if what is not None and not self.is_recent(CATCHES_UP, local.key, recovery, wait_us):
             metadata_key = self._tier.metadata_key(local.key)
             needed = metadata_key if metadata_key in self.state.ledger.named else REMOTE_METADATA_TOPIC
             cause = Survivors(self.header, self.state).unavailable(needed)

@@ -24,7 +24,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHANISM, Layer, Rule, RuleKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state import excuses
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.remote_tier import RemoteTier
@@ -104,10 +104,8 @@ class RemoteSegments(BaseChecker):
 
         The leader of a deleted topic deletes all its segments, perhaps before the other replicas know.
         """
-        is_deleted = self.state.is_deletion_requested(self.state.ledger.of(event).name)
-        if is_deleted:
-            self.withdraw(rule, DELETED_TOPIC)
-        return is_deleted
+        partition = self.state.ledger.of(event)
+        return self.is_excused(rule, excuses.deleted_topic(self.state, partition.name), event, partition.topic)
 
     def _report(
         self, rule: Rule, event: ev.ReplicaEvent, what: str, against: Event | None = None, cause: Cause = NO_CAUSE

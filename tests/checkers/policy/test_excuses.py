@@ -1,11 +1,13 @@
 """Each exception ends, and is about one object: a finding that is moved beyond it is a violation.
 
-A *use* is a call of a function of `state.excuses` by a checker. Its examples are the pairs of `tolerance_pairs`.
+A *use* is a call of a function of `state.excuses` by a checker. Its examples are the tolerated histories of
+`tolerance_pairs` and `tolerance_scenarios`.
 """
 
 import ast
 import inspect
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from functools import cache
@@ -16,6 +18,7 @@ from unittest.mock import patch
 import pytest
 from tolerance_pairs import PAIRS
 from tolerance_pairs.pair import Pair
+from tolerance_scenarios import SCENARIOS, Scenario
 
 from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Scene
 from fencepost.checkers.policy.policy import Policy
@@ -28,8 +31,13 @@ MAKERS = {
     if function.__module__ == excuses.__name__ and not name.startswith("_")
 }
 #: The exceptions whose cause is permanent, and those that concern all nodes and keys.
-UNTIL_THE_RUN_ENDS = {"deleted_topic", "lost_records", "shortened_log", "tight_timing", "left_to_other_rule"}
-OF_THE_WHOLE_CLUSTER = {"tight_timing"}
+UNTIL_THE_RUN_ENDS = {
+    *("deleted_topic", "removed_topic", "deletion_mark", "refused_tombstone"),
+    *("lost_records", "shortened_log", "resumed_epoch", "abandoned_write"),
+    *("failed_node", "no_majority", "missing_replica", "departed_member"),
+    *("tight_timing", "left_to_other_rule", "suspended_rule"),
+}
+OF_THE_WHOLE_CLUSTER = {"tight_timing", "no_majority", "suspended_rule"}
 
 
 class Use(NamedTuple):
@@ -65,10 +73,13 @@ def find_uses() -> dict[tuple[str, int, str], Use]:
 
 
 USES = find_uses()
+Example = Pair | Scenario
 Move = Callable[[Scene, Excuse], Scene]
 
 
-def applied_in(pair: Pair, moved: Use | None = None, move: Move | None = None) -> tuple[dict[Use, Excuse], list[str]]:
+def applied_in(
+    pair: Example, moved: Use | None = None, move: Move | None = None
+) -> tuple[dict[Use, Excuse], list[str]]:
     """Check a pair's tolerated history, and move the findings that one use covers.
 
     Return an exception of each use that has covered a finding, and the violated rules.
@@ -98,13 +109,14 @@ def applied_in(pair: Pair, moved: Use | None = None, move: Move | None = None) -
         patches.enter_context(patch.object(Policy, "excuse", moving))
         for name in MAKERS:
             patches.enter_context(patch.object(excuses, name, noting(name)))
-        results = pair.build(False)
+        results = pair.build(False if isinstance(pair, Pair) else None)
     return applied, [violation.rule for result in results for violation in result.violations]
 
 
 @cache
-def examples() -> list[tuple[Use, Pair, Excuse]]:
-    return [(use, pair, excuse) for pair in PAIRS for use, excuse in applied_in(pair)[0].items()]
+def examples() -> list[tuple[Use, Example, Excuse]]:
+    checked = [(pair, *applied_in(pair)) for pair in (*PAIRS, *SCENARIOS)]
+    return [(use, pair, excuse) for pair, applied, broken in checked if not broken for use, excuse in applied.items()]
 
 
 def past_the_end(scene: Scene, excuse: Excuse) -> Scene:
@@ -122,7 +134,7 @@ def to_another_object(scene: Scene, _: Excuse) -> Scene:
     return scene._replace(subjects=["another"])
 
 
-def is_shown_by(use: Use, pair: Pair, excuse: Excuse) -> bool:
+def is_shown_by(use: Use, pair: Example, excuse: Excuse) -> bool:
     assert (excuse.until == END_OF_RUN) <= (use.maker in UNTIL_THE_RUN_ENDS)
     assert (excuse.about == WHOLE_CLUSTER) <= (use.maker in OF_THE_WHOLE_CLUSTER)
     moves = [before_the_beginning if excuse.until == END_OF_RUN else past_the_end]
@@ -152,3 +164,46 @@ def test_each_exception_is_used() -> None:
 )
 def test_the_limits_of_an_exception_are_inclusive(scene: Scene, is_covered: bool) -> None:
     assert Excuse(PAIRS[0].reason, "a", 5, End(9, 100)).covers(scene) is is_covered
+
+
+#: The checks that are still left out in another way than by an exception or for lack of evidence. Do not add to it.
+OTHER_SKIPS = {
+    # The mechanisms themselves, which rules of users may call.
+    "checker.py": 3,
+    "deadlines.py": 3,
+    # These cannot compare at all: the state or the node that they would compare is gone.
+    "derived/logs.py": 2,
+    "derived/metadata.py": 1,
+    "guarantees/checker.py": 3,
+    "quorum/elections.py": 1,
+    "recovery/liveness.py": 2,
+    "registers/records.py": 1,
+    # Rules of other claims than the four invariants and recovery.
+    "groups/convergence.py": 3,
+    "groups/delivery.py": 2,
+    "groups/ownership.py": 1,
+    "groups/sessions.py": 1,
+    "promises/decisions.py": 1,
+    "promises/durability.py": 1,
+    "quorum/log.py": 1,
+    "replication/isr_membership.py": 1,
+    "replication/logs.py": 7,
+    "transactions/markers.py": 1,
+    "transactions/offsets.py": 1,
+    "transactions/progress.py": 3,
+    "transactions/reads.py": 4,
+    "transactions/timeouts.py": 3,
+    "zookeeper/log.py": 1,
+}
+
+
+def test_new_code_states_its_exceptions_in_one_way() -> None:
+    skips = Counter[str]()
+    for path in sorted(CHECKERS.rglob("*.py")):
+        name = path.relative_to(CHECKERS).as_posix()
+        for _, call in calls_in(path) if name.startswith(("kafka", "state", "suite")) else ():
+            called = ast.unparse(call.func)
+            assert called != "Excuse" or name == "state/excuses.py", f"{name}: move this exception to state/excuses.py"
+            if called in ("self.skip", "self.withdraw", "self.skip_clock") and "application" not in name:
+                skips[name.removeprefix("kafka/")] += not ast.unparse(call.args[-1]).endswith("NOT_OBSERVED")
+    assert dict(+skips) == OTHER_SKIPS, "use `is_excused`"

@@ -5,6 +5,10 @@ from written_history import WrittenHistory
 
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.policy import suspensions
+from fencepost.checkers.policy.excuses import Scene
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state import excuses
+from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS
 
 RULES = [rule for checker in CHECKERS for rule in checker.rules]
@@ -20,11 +24,12 @@ class Steps(WrittenHistory):
 
     def covers(self, name, node, of_records=False):
         """Whether a finding at this moment would not count."""
-        found = suspensions.Suspensions(self.header)
+        policy = Policy(self.header)
         for event in self.recorder.events:
-            found.take(event)
+            policy.suspensions.take(event)
         rule = next(rule for rule in RULES if rule.name == name and (Assumption.RECORDS in rule.assumes) >= of_records)
-        return found.covers(rule, [node], [len(self.recorder.events)])
+        found, now = excuses.suspended_rule(SharedState(self.header, policy), rule, [node]), len(self.recorder.events)
+        return policy.excuse(found, Scene([node], now, 0, now)) is not None
 
 
 def test_a_setting_suspends_its_readers_for_one_process():

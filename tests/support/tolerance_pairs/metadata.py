@@ -281,6 +281,14 @@ def log_of_a_failed_broker(is_wrong):
     return ends_without_log(history)
 
 
+@pair(causes.NODE_MISSING, EXISTS)
+def log_of_a_fenced_broker(is_wrong):
+    """Outside: another broker is fenced."""
+    history = Cluster()
+    history.commit(history.unfence(3 if is_wrong else 2, fenced=True))
+    return ends_without_log(history)
+
+
 @pair(causes.DELETED_TOPIC, EXISTS)
 def log_during_a_deletion(is_wrong):
     """Outside: another topic is being deleted."""

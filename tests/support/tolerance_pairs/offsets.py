@@ -147,6 +147,7 @@ def group_without_final_read(is_wrong):
     history = Group(final_offsets={})
     history.commits(5)
     history.fetches(-1 if is_wrong else 5, f="fetch-offsets")
+    history.commits(7)
     return history.checked()
 
 

@@ -6,6 +6,7 @@ from partition_history import KEY
 from tolerated_history import OFFSETS, SECOND
 from written_history import WrittenHistory
 
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.policy import causes
 from fencepost.harness.simulation.execution.execution import Execution
@@ -14,6 +15,7 @@ from fencepost.histories.event import FAULT
 from tolerance_pairs.pair import pair
 
 REFUSAL, LASTING = "NoFalseRefusal", "NoLastingFailure"
+WRITE = {"records": ["p0-0"], "acks": -1, "idempotent": True}
 
 
 @pair(causes.POSTPONED, REFUSAL)
@@ -94,6 +96,32 @@ def offsets_of_an_open_transaction(is_wrong):
     at_home("high-watermark", high_watermark=1 + is_wrong)
     history.fails(POLL, "TIMED_OUT", 2)
     return history.checked()
+
+
+def with_gap_after(history: Recovered) -> list[Result]:
+    history.fails(("produce", KEY, {**WRITE, "records": ["p0-1"]}), "OUT_OF_ORDER_SEQUENCE_NUMBER")
+    return history.checked()
+
+
+@pair(causes.LOST_WITH_LOG, REFUSAL)
+def sequence_after_a_lost_write(is_wrong):
+    """Outside: the new leader has that write."""
+    history = Recovered()
+    history.everyone_writes(0, "p0-0", nodes=(1, 2))
+    history.succeeds(("produce", KEY, WRITE))
+    history.leads(2 if is_wrong else 3, 1, (2, 3))
+    return with_gap_after(history)
+
+
+@pair(causes.DELETED_TOPIC, REFUSAL)
+def sequence_at_the_leader_of_a_former_topic(is_wrong):
+    """Outside: that broker has deleted its replica."""
+    history = Recovered()
+    if is_wrong:
+        history.about("replica-stopped", 1, {"deleted": True}, leader_epoch=0)
+    history.recreates()
+    history.succeeds(("produce", KEY, WRITE))
+    return with_gap_after(history)
 
 
 def resignation(paused: int, **header):
