@@ -11,7 +11,7 @@ from typing import Any
 from kafka import TopicPartition
 from kafka import errors as library
 
-from fencepost.harness.real.kafka.clients import pool
+from fencepost.harness.real.kafka.clients import plan
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.existing import cleanup
 from fencepost.harness.simulation.spec.topics import TOPICS
@@ -44,7 +44,7 @@ class FakeKafka:
         patch(Connector, "member", lambda *_: _Consumer(self))
         patch(Connector, "reader", lambda _: _Consumer(self))
         patch(Connector, "plain", lambda _: Answer(cluster=self, send_and_receive=self._metadata))
-        patch(pool, "_QUIET_US", 1_000_000)
+        patch(plan, "_QUIET_US", 1_000_000)
         patch(cleanup, "_PAUSE_S", 0)
 
     def close(self, **_: Any) -> None:

@@ -12,8 +12,9 @@ from contextlib import suppress
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple
 
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, KafkaCluster
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.kafka.servers import BROKER_PORT
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.signals import interruptible

@@ -30,6 +30,7 @@ from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.execution import RealRunResult
 from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest, real_run
 from fencepost.harness.real.run.redaction import redacted
+from fencepost.harness.real.run.sandbox_cluster import SandboxCluster
 from fencepost.harness.real.system import linux, namespaces
 from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.terminal.notes import checker_notes
@@ -160,7 +161,7 @@ class _RunError(FencepostError):
 
 def _outcome(job: RealJob, notes: int) -> SeedOutcome:
     def note_folder(cluster: RealCluster, _: object) -> None:
-        if job.has_own_servers:
+        if job.has_own_servers and isinstance(cluster, SandboxCluster):
             os.write(notes, bytes(cluster.sandbox.work) + b"\0")
 
     with real_run(job.make_target(), job.request, job.store, note_folder, job.stored_name) as (result, real):

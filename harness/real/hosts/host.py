@@ -14,31 +14,19 @@ from typing import Any
 
 from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.harness.real.hosts.preload import PreloadFaults
+from fencepost.harness.real.hosts.server_host import ServerError, ServerHost
 from fencepost.harness.real.network.loopback import LoopbackEndpoint
 from fencepost.harness.real.network.switch import SwitchPort
-from fencepost.histories.errors import FencepostError
 
-_LAST_LINES = 20
 #: How long a server may take to start.
 START_S = 180
 
 
-class ServerError(FencepostError):
-    """A server failed although no fault was active."""
-
-    def __init__(self, message: str, host: "Host") -> None:
-        super().__init__(message)
-        self._log_tail = host.log_tail()
-
-    def lines(self) -> list[str]:
-        """Return the message and the end of the server's log."""
-        return [f"{self}; its log ends with:", *self._log_tail.splitlines()]
-
-
-class Host:
-    """The host of node `node_id`. Other hosts reach it at `address`.
+class Host(ServerHost):
+    """A host whose server is a process of this machine.
 
     folder: its disk, where the server keeps its files.
+    preload: controls a library inside the server that shifts the clock, and delays or fails writes.
     log: the server's output, across all restarts.
     """
 
@@ -51,7 +39,6 @@ class Host:
         self.log = work / f"{self.node_id}.log"
         self._endpoint = endpoint
         self._process: subprocess.Popen[bytes] | None = None
-        self.is_paused = False
 
     # --- the server's process -----------------------------------------------------------------------------------------
 
@@ -81,16 +68,13 @@ class Host:
 
     @property
     def is_running(self) -> bool:
-        """Whether the server's process is alive, even if paused."""
         return self._process is not None and self._process.poll() is None
 
     @property
     def exit_code(self) -> int | None:
-        """The exit code of the last process, negative for a signal. None while it runs."""
         return None if self._process is None else self._process.poll()
 
     def kill(self) -> None:
-        """Send SIGKILL and wait until the process is gone. Its files stay."""
         self.is_paused = False
         self._signal(signal.SIGKILL)
         if self._process is not None:
@@ -102,16 +86,13 @@ class Host:
         self.disk.lose_unsynced(self.preload.synced())
 
     def terminate(self) -> None:
-        """Send SIGTERM."""
         self._signal(signal.SIGTERM)
 
     def pause(self) -> None:
-        """Send SIGSTOP."""
         self._signal(signal.SIGSTOP)
         self.is_paused = True
 
     def resume(self) -> bool:
-        """Send SIGCONT. Return whether the process was paused."""
         was_paused, self.is_paused = self.is_paused, False
         self._signal(signal.SIGCONT)
         return was_paused
@@ -129,12 +110,26 @@ class Host:
         return True
 
     def log_text(self) -> str:
-        """Return the whole log."""
         return self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""
 
-    def log_tail(self) -> str:
-        """Return the last lines of the log."""
-        return "\n".join(self.log_text().splitlines()[-_LAST_LINES:])
+    # --- its clock and its disk ---------------------------------------------------------------------------------------
+
+    def move_clock(self, by_us: int) -> None:
+        self.preload.clock_us += by_us
+        self.preload.apply()
+
+    def slow_disk(self, by_us: int) -> None:
+        self.preload.fsync_us += by_us
+        self.preload.apply()
+
+    def stall_disk(self, by: int) -> None:
+        self.preload.stalls += by
+        self.preload.apply()
+
+    def fail_writes(self, error: int) -> None:
+        """Make writes fail with this errno. 0 ends that."""
+        self.preload.error = error
+        self.preload.apply()
 
     # --- clients ------------------------------------------------------------------------------------------------------
 

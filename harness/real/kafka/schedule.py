@@ -7,7 +7,7 @@ replicas they can target, and the nodes that hold the metadata. The cluster rest
 
 from collections.abc import Sequence
 
-from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
+from fencepost.harness.real.kafka.clients.plan import WARM_UP_US
 from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
 from fencepost.harness.simulation.workload.clients import GROUPS

@@ -101,6 +101,10 @@ class Links:
             elif not self._holds[link]:
                 self._control.release(link)
 
+    def reset(self, one: int, other: int) -> None:
+        """Reset every connection between two nodes."""
+        self._control.reset((one, other))
+
     def heal(self, isolated: Sequence[int]) -> None:
         """Undo all faults, except for the cuts around the `isolated` nodes."""
         with self._lock:

@@ -1,35 +1,27 @@
-"""The base class of real clusters: `fencepost.nemesis.core.cluster.Cluster`, implemented on the hosts of a sandbox.
+"""The base class of real clusters: `fencepost.nemesis.core.cluster.Cluster`, implemented on hosts and links.
 
-A subclass defines the nodes, their command lines (`command`), their roles, and what can be observed from outside
-(`poll_state`). `cannot` names the faults that real servers do not support; these are recorded as skipped.
+A subclass defines the hosts, the nodes' command lines (`command`), their roles, and what can be observed from outside.
+`cannot` names the faults that it does not support; these are recorded as skipped.
 
 The nemesis, which injects the faults, calls the same methods on simulated and on real clusters. Here they become
-signals to processes, changes of network links, and changes of disks. A *host* is one node's address, folder and process
-on this machine. Its `preload` controls a library inside the server that shifts the clock and delays or fails writes.
+signals to processes, and changes of network links, clocks and disks.
 """
 
-import errno
 import threading
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, ClassVar
 
-from fencepost.harness.real.hosts.host import Host
-from fencepost.harness.real.hosts.preload import library
-from fencepost.harness.real.hosts.sandbox import Sandbox
-from fencepost.harness.real.network import packet_delay, resets
+from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.network.links import Links
+from fencepost.harness.real.run.clock import RunClock
+from fencepost.harness.real.run.recorder import RunRecorder
 from fencepost.harness.real.run.redaction import redacted
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_SERVERS
-from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 
-_LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
-_SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
-_NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
 #: How often a server that exits is started again after the heal.
@@ -40,7 +32,8 @@ class RealCluster:
     """Controllers, brokers, ZooKeeper servers and clients, each on its own host.
 
     controllers, brokers, zookeepers, client_ids: node ids, set by the subclass.
-    clock, recorder: of the run; they use real time.
+    links: None if no network fault is possible.
+    clock, recorder: of the run.
     gaps: one sentence for each thing that did not go as planned. With a gap, the verdict cannot be VALID.
     recovery_checked: false once clients may go unserved for a reason other than the servers.
     warnings: lines for the user that are not stored.
@@ -62,8 +55,7 @@ class RealCluster:
     #: Kind of fault -> why it is not supported. A subclass may add and remove entries.
     UNSUPPORTED: ClassVar[dict[str, str]] = dict(NOT_ON_SERVERS)
 
-    def __init__(self, sandbox: Sandbox, clock: WallClock, recorder: WallRecorder) -> None:
-        self.sandbox = sandbox
+    def __init__(self, links: Links | None, clock: RunClock, recorder: RunRecorder) -> None:
         self.clock = clock
         self.recorder = recorder
         self.gaps: list[str] = []
@@ -71,7 +63,7 @@ class RealCluster:
         self.fired_faults: list[int] = []
         self.recovery_checked = True
         self.warnings: list[str] = []
-        self._links = None if sandbox.link_control is None else Links(sandbox.link_control)
+        self._links = links
         #: The nodes that run according to the history -> how often each was started.
         self._running: dict[int, int] = {}
         #: How often each server was started.
@@ -82,16 +74,28 @@ class RealCluster:
         #: Keeps the observer from taking a kill by the nemesis for an exit.
         self._processes = threading.RLock()
 
-    def host(self, node_id: int) -> Host:
-        """Return the node's host, creating it on first use."""
-        return self.sandbox.hosts.get(node_id) or self.sandbox.add_host(node_id)
-
     def give_up(self, *reasons: str) -> None:
         """Record the reasons why the clients' recovery can no longer be checked."""
         self.gaps += reasons
         self.recovery_checked = self.recovery_checked and not reasons
 
     # --- defined by the subclass --------------------------------------------------------------------------------------
+
+    def host(self, node_id: int) -> ServerHost:
+        """Return the node's host, creating it on first use."""
+        raise NotImplementedError
+
+    @property
+    def hosts(self) -> Mapping[int, ServerHost]:
+        """The hosts that were created, by node id."""
+        raise NotImplementedError
+
+    def begin_observing(self) -> None:
+        """Begin to record the servers' state. That goes on until the clock is stopped."""
+        raise NotImplementedError
+
+    def end_observing(self) -> None:
+        """Wait for the last observation."""
 
     def start(self) -> None:
         """Start all servers for the first time and wait until they serve. Raises ServerError."""
@@ -104,10 +108,6 @@ class RealCluster:
     def command(self, node_id: int) -> Sequence[str]:
         """Return the command line that starts or restarts a server."""
         raise NotImplementedError
-
-    def poll_state(self) -> None:
-        """Record changes; the observer thread calls this repeatedly. The base class records exited processes."""
-        self.record_exits()
 
     def has_recovered(self) -> bool:
         """Return whether the servers have recovered after the heal.
@@ -214,29 +214,18 @@ class RealCluster:
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
         """Return why this kind of fault cannot be injected at this node, or None if it can."""
-        if kind in self.UNSUPPORTED:
-            return self.UNSUPPORTED[kind]
-        if has_trait(kind, _NETWORK | Trait.FILLS_DISK) and self.sandbox.why_no_network is not None:
-            # Without namespaces no disk can be filled, and only the links between servers can fail, through proxies.
-            by_proxies = self._links is not None and has_trait(kind, _NETWORK) and node_id not in self.client_ids
-            return None if by_proxies else self.sandbox.why_no_network
-        if has_trait(kind, _SLOW):
-            return packet_delay.why_not()
-        if has_trait(kind, Trait.RESETS_CONNECTIONS):
-            return resets.why_not()
-        if has_trait(kind, _LINKS):
-            return None
-        if node_id in self.client_ids:
-            return "clients are threads of Fencepost, not processes"
-        if has_trait(kind, Trait.NEEDS_PRELOAD) and library() is None:
-            return "the preload library is missing; install a C compiler, then reinstall Fencepost"
-        return None
+        return self.UNSUPPORTED.get(kind)
+
+    @property
+    def limits(self) -> list[str]:
+        """Sentences for the user about what this machine keeps the cluster from doing."""
+        return []
 
     # --- processes ----------------------------------------------------------------------------------------------------
 
     def is_running(self, node_id: int) -> bool:
-        """Return whether the node's process is alive. Clients always are."""
-        return node_id in self.client_ids or self.host(node_id).is_running
+        """Return whether the node's process is alive."""
+        return self.host(node_id).is_running
 
     def is_working(self, node_id: int) -> bool:
         """Return whether a server's process is alive, and neither paused nor shutting down."""
@@ -244,7 +233,7 @@ class RealCluster:
         return host.is_running and not host.is_paused and node_id not in self._terminated
 
     def start_node(self, node_id: int) -> None:
-        if node_id in self.client_ids or self.host(node_id).is_running:
+        if self.is_running(node_id):
             return
         with self._processes:
             self.record_exits()
@@ -270,12 +259,6 @@ class RealCluster:
             self.host(node_id).kill()
             self._ended(node_id, "kill")
 
-    def power_off(self, node_id: int) -> None:
-        with self._processes:
-            self.record_exits()
-            self.host(node_id).cut_power()
-            self._ended(node_id, "power-loss")
-
     def record_exits(self) -> None:
         """Record the processes that have ended since the last call."""
         with self._processes:
@@ -288,7 +271,7 @@ class RealCluster:
                 else:
                     self._ended(node_id, "shutdown", exit_code=host.exit_code, log_tail=self._last_messages(host))
 
-    def _last_messages(self, host: Host) -> list[str]:
+    def _last_messages(self, host: ServerHost) -> list[str]:
         """Return the end of the log, without the indented frames of stack traces."""
         lines = [line for line in redacted(host.log_text(), self.secrets).splitlines() if line[:1].strip()]
         return [line[:_TAIL_COLUMNS] for line in lines[-_TAIL_LINES:]]
@@ -302,7 +285,7 @@ class RealCluster:
         self.observe("node-paused", node_id)
 
     def resume(self, node_id: int) -> None:
-        if node_id not in self.client_ids and self.host(node_id).resume():
+        if self.host(node_id).resume():
             self.observe("node-resumed", node_id)
 
     def observe(self, f: str, node_id: int, value: Any = None, epochs: dict[str, int] | None = None) -> None:
@@ -349,8 +332,7 @@ class RealCluster:
         self._network.hold(source, destination, -1)
 
     def reset_connections(self, one: int, other: int) -> None:
-        assert self.sandbox.link_control is not None, "see `cannot`"
-        self.sandbox.link_control.reset((one, other))
+        self._network.reset(one, other)
 
     def heal_network(self, isolated: Sequence[int] = ()) -> None:
         if self._links is not None:
@@ -359,33 +341,19 @@ class RealCluster:
     # --- clocks and disks ---------------------------------------------------------------------------------------------
 
     def move_clock(self, node_id: int, by_us: int) -> None:
-        self._adjust_preload(node_id, clock_us=by_us)
+        self.host(node_id).move_clock(by_us)
 
     def slow_disk(self, node_id: int, delay_us: int) -> None:
-        self._adjust_preload(node_id, fsync_us=delay_us)
+        self.host(node_id).slow_disk(delay_us)
 
     def stall_disk(self, node_id: int) -> None:
-        self._adjust_preload(node_id, stalls=1)
+        self.host(node_id).stall_disk(1)
 
     def release_disk(self, node_id: int) -> None:
-        self._adjust_preload(node_id, stalls=-1)
-
-    def _adjust_preload(self, node_id: int, **more: int) -> None:
-        preload = self.host(node_id).preload
-        for name, number in more.items():
-            setattr(preload, name, getattr(preload, name) + number)
-        preload.apply()
-
-    def fail_disk(self, node_id: int, failure: str) -> None:
-        if failure == "full":
-            self.host(node_id).disk.fill()
-        else:
-            self._adjust_preload(node_id, error=errno.EIO)
+        self.host(node_id).stall_disk(-1)
 
     def repair_disk(self, node_id: int) -> None:
-        host = self.host(node_id)
-        host.disk.repair()
-        self._adjust_preload(node_id, error=-host.preload.error)
+        self.host(node_id).disk.repair()
 
     def lose_log_directory(self, node_id: int) -> None:
         self.kill(node_id)
@@ -399,6 +367,12 @@ class RealCluster:
 
     def _refused(self, *_: Any, **__: Any) -> Any:
         raise AssertionError("`cannot` refuses this fault")
+
+    def power_off(self, node_id: int) -> None:
+        self._refused()
+
+    def fail_disk(self, node_id: int, failure: str) -> None:
+        self._refused()
 
     power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
     logs_on = corrupt_record = undo_lasting_damage = _refused

@@ -7,7 +7,6 @@ the faults from callbacks of the cluster's clock. The heal ends all faults, and 
 
 import sys
 import threading
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -18,7 +17,6 @@ from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.real.system.deadlines import still_running
 from fencepost.harness.results.runs.cluster_under_test import ServersUnderTest
 from fencepost.harness.results.runs.result import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -32,10 +30,9 @@ from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.schedule.injector import Injector
 
-_POLL_INTERVAL_S = 0.25
+_POLL_INTERVAL_US = 250_000
 #: How long clients get to finish their current operation. It exceeds all their timeouts.
 STOP_S = 60.0
-_OBSERVER_STOP_S = 10.0
 #: How late the heal may come: faults are injected one at a time, and a user's command may take a minute.
 _LATE_HEAL_US = 600_000_000
 #: Clients keep trying a little longer than the recovery period, so that their last failure lies after its end.
@@ -107,11 +104,10 @@ def execute(
         restored. An exception of the nemesis is raised again.
     """
     phases = _Phases(cluster, clients, spec, recovery_us, watch, interrupted)
-    observer = threading.Thread(target=_poll_loop, args=(cluster,), name="observer", daemon=True)
     phases.schedule_faults()
     cluster.clock.begin()
     try:
-        observer.start()
+        cluster.begin_observing()
         clients.start()
         phases.wait_for_heal()
         if phases.is_healed:
@@ -122,7 +118,7 @@ def execute(
             cluster.give_up(f"it was ended at {seconds(cluster.clock.now_us)}, before all faults were over")
     finally:
         watch.begin("stopping the clients")
-        _stop(cluster, clients, observer)
+        _stop(cluster, clients)
     if cluster.recovery_checked:
         clients.afterwards()
     cluster.record_exits()
@@ -191,7 +187,7 @@ class _Phases:
 
     def _heal_when_due(self) -> None:
         if self._is_heal_delayed():
-            self._clock.schedule(int(_POLL_INTERVAL_S * 1_000_000), self._heal_when_due)
+            self._clock.schedule(_POLL_INTERVAL_US, self._heal_when_due)
         else:
             self._heal()
 
@@ -215,7 +211,7 @@ class _Phases:
             is_injecting = clock.now_us < self._duration_us and not self.is_healed
             if is_injecting and not isinstance(self._clients, ScriptedClients):
                 self._watch.at(clock.now_us / 1_000_000, f"{len(self._cluster.recorder.events):,} events")
-            time.sleep(_POLL_INTERVAL_S)
+            clock.sleep(_POLL_INTERVAL_US)
 
 
 def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector: Injector) -> None:
@@ -234,23 +230,13 @@ def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector:
             )
 
 
-def _stop(cluster: RealCluster, clients: Clients, observer: threading.Thread) -> None:
+def _stop(cluster: RealCluster, clients: Clients) -> None:
     """Stop the nemesis, the clients and the observer. The user's brokers are restored first, in case time is short."""
     if not cluster.clock.stop():
         cluster.give_up("the injection of a fault did not end")
     cluster.restore()
     cluster.give_up(*clients.stop(STOP_S))
-    # The observer may hang on a broker that stays paused, and nothing depends on it.
-    still_running([observer], _OBSERVER_STOP_S)
-
-
-def _poll_loop(cluster: RealCluster) -> None:
-    try:
-        while not cluster.clock.stopped:
-            cluster.poll_state()
-            time.sleep(_POLL_INTERVAL_S)
-    except Exception as error:
-        cluster.gaps.append(f"the observer of the servers failed: {type(error).__name__}: {error}")
+    cluster.end_observing()
 
 
 def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
@@ -260,7 +246,7 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
 
     The servers are killed first, so that the checkers have the whole machine.
     """
-    for host in cluster.sandbox.hosts.values():
+    for host in cluster.hosts.values():
         host.kill()
     begun = dict(cluster.recorder.begun)  # first, because a client that hangs may still add events
     events = list(cluster.recorder.events)  # a client that did not stop may still write
@@ -291,9 +277,8 @@ def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]
     folder = run_directory / "logs"
     try:
         folder.mkdir(exist_ok=True)
-        for node_id, host in cluster.sandbox.hosts.items():
-            if host.log.exists():
-                text = redacted(host.log_text(), secrets)
+        for node_id, host in cluster.hosts.items():
+            if text := redacted(host.log_text(), secrets):
                 (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
     except OSError as error:
         raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None

@@ -7,20 +7,18 @@ runs the clients, cleans up, checks the history and stores it.
 
 import shlex
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, store_logs
 from fencepost.harness.real.run.phases import PhaseCounts, phases_in
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.report import RunReport, StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -68,11 +66,8 @@ class RealTarget(Protocol):
     def secrets(self) -> Sequence[str]:
         """Values of the user's files that must not get into stored logs or messages."""
 
-    def sandbox(self) -> Sandbox:
-        """Return the sandbox for the target's hosts, to be used as a context manager."""
-
-    def cluster(self, sandbox: Sandbox, clock: WallClock) -> Any:
-        """Return the `RealCluster`, not yet started."""
+    def open_cluster(self) -> AbstractContextManager[Any]:
+        """Return a context with the `RealCluster`, not yet started. Its end removes the hosts."""
 
     def clients(self, cluster: Any, spec: RealRunSpec) -> Clients:
         """Return the clients, not yet started."""
@@ -177,8 +172,7 @@ def real_run(
     Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
     left: list[str] = []
-    with interruptible(), target.sandbox() as sandbox, ExitStack() as at_the_end:
-        cluster = target.cluster(sandbox, WallClock())
+    with interruptible(), target.open_cluster() as cluster, ExitStack() as at_the_end:
         cluster.secrets = target.secrets
         # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: warn_unstored((*cluster.warnings, *left)))
@@ -224,7 +218,7 @@ def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> No
         clients.prepare()
     except FencepostError as error:
         raise RedactedError(error, secrets) from None
-    for host in cluster.sandbox.hosts.values():
+    for host in cluster.hosts.values():
         host.disk.mark_synced()
 
 

@@ -11,7 +11,8 @@ from collections.abc import Callable, Sequence
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from fencepost.harness.real.hosts.host import Host, ServerError
+from fencepost.harness.real.hosts.host import Host
+from fencepost.harness.real.hosts.server_host import ServerError
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET, ProcessId, ZooKeeperSession

@@ -1,64 +1,40 @@
 """The servers of a real ensemble, and their status from ZooKeeper's four-letter command `srvr`."""
 
-import re
 import socket
 import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar
 
 from fencepost.harness.java.distributions import java_command
 from fencepost.harness.real.hosts.host import Host, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.sandbox_cluster import SandboxCluster
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.system.deadlines import still_running
+from fencepost.harness.real.zookeeper.servers import (
+    CLIENT_PORT,
+    CONFIGURATION,
+    CONFIGURATION_FILE,
+    LOOKING,
+    MAIN_CLASS,
+    ServerStates,
+    ServerStatus,
+    status_in,
+    write_files,
+)
 from fencepost.harness.real.zookeeper.session import ZooKeeperSession
 from fencepost.histories.fault_traits import Trait
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
 
-CLIENT_PORT = 2181
-TICK_MS = 500
-#: Defaults for quick failover. The user's zoo.cfg overrides them.
-CONFIGURATION = {
-    "tickTime": str(TICK_MS),
-    "initLimit": "10",
-    "syncLimit": "4",
-    "preAllocSize": "1024",
-}
-#: The settings that a run needs. They override the user's.
-_REQUIRED = {
-    "standaloneEnabled": "false",
-    "reconfigEnabled": "false",
-    "admin.enableServer": "false",
-    "maxClientCnxns": "0",
-    "4lw.commands.whitelist": "*",
-    "clientPort": str(CLIENT_PORT),
-}
-#: Settings that describe the user's own hosts: servers, folders, keys and passwords. They are ignored.
-_HOST_SPECIFIC = re.compile(
-    r"(server|group|weight|ssl|quorum\.auth|authProvider)\..*|(data|dataLog)Dir|(secureC|c)lientPort(Address)?|"
-    r"dynamicConfigFile|sslQuorum|portUnification"
-)
 _ANSWER_S = 0.5
 _EXPIRY_S = 10.0
-_STATES = {"leader": "leading", "follower": "following", "observer": "following"}
 
 
-class ServerStatus(NamedTuple):
-    """A server's state (as in `zk-state` events), last zxid and version."""
-
-    state: str
-    zxid: int
-    version: str
-
-
-#: The status of a server that answers but does not serve clients.
-_LOOKING = ServerStatus("looking", 0, "")
-
-
-class Ensemble(RealCluster):
+class Ensemble(SandboxCluster):
     """ZooKeeper servers 201, 202, ... `version` is set once they run."""
 
     UNSUPPORTED: ClassVar[dict[str, str]] = {
@@ -71,14 +47,13 @@ class Ensemble(RealCluster):
     }
 
     def __init__(self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, own: dict[str, str]) -> None:
-        super().__init__(sandbox, clock, WallRecorder(clock))
+        super().__init__(sandbox, clock, RunRecorder(clock))
         self.zookeepers = shape.zookeeper_ids()
         self.client_ids = shape.client_ids()
         self.version = ""
         self._class_path = class_path
-        kept = {name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)}
-        self._configuration = {**CONFIGURATION, **kept, **_REQUIRED}
-        self._states: dict[int, tuple[str, int]] = {}
+        self._own = own
+        self._states = ServerStates(self)
         #: Client's node id -> its session.
         self.sessions: dict[int, ZooKeeperSession] = {}
         self._expiries: list[threading.Thread] = []
@@ -100,30 +75,18 @@ class Ensemble(RealCluster):
 
     def prepare(self) -> None:
         """Write the servers' files."""
-        hosts = [self.host(node) for node in self.zookeepers]
-        servers = {f"server.{host.node_id}": f"{host.address}:2888:3888" for host in hosts}
-        for host in hosts:
-            self._write(host, servers)
+        write_files([self.host(node) for node in self.zookeepers], CONFIGURATION, self._own)
 
     def await_quorum(self) -> None:
         """Wait until every server serves. Raises ServerError."""
-        await_all(
-            [self.host(node) for node in self.zookeepers], lambda host: query_status(host) not in (None, _LOOKING)
-        )
+        await_all([self.host(node) for node in self.zookeepers], lambda host: query_status(host) not in (None, LOOKING))
         self.version = next(status.version for status in self.statuses().values())
-
-    def _write(self, host: Host, servers: dict[str, str]) -> None:
-        settings = {**self._configuration, **servers, "dataDir": str(host.folder), "clientPortAddress": host.address}
-        (host.folder / "myid").write_text(f"{host.node_id}\n", encoding="ascii")
-        (host.folder / "zoo.cfg").write_text(
-            "".join(f"{name}={value}\n" for name, value in settings.items()), encoding="utf-8"
-        )
 
     def command(self, node_id: int) -> Sequence[str]:
         return java_command(
             self._class_path,
-            "org.apache.zookeeper.server.quorum.QuorumPeerMain",
-            "zoo.cfg",
+            MAIN_CLASS,
+            CONFIGURATION_FILE,
             heap_mb=128,
             options=[
                 "-Dzookeeper.cnxTimeout=500",
@@ -175,17 +138,7 @@ class Ensemble(RealCluster):
     def poll_state(self) -> None:
         super().poll_state()
         for node, status in self.statuses().items():
-            _, before = self._states.get(node, ("", 0))
-            # The epoch is the upper half of the zxid. A server that is looking reports none, and keeps its last one.
-            epoch = status.zxid >> 32 or before
-            if self._states.get(node) != (status.state, epoch):
-                self._states[node] = status.state, epoch
-                self.observe(
-                    "zk-state",
-                    node,
-                    {"state": status.state, "leader": None, "last_zxid": status.zxid},
-                    {"current_epoch": epoch},
-                )
+            self._states.take(node, status)
 
     def describe(self) -> dict[str, Any]:
         return {
@@ -205,10 +158,4 @@ def query_status(host: Host) -> ServerStatus | None:
                 answer += chunk
     except OSError:
         return None
-    fields = dict(re.findall(r"^([^:\n]+): *(.*)$", answer.decode(errors="replace"), re.MULTILINE))
-    if "Mode" not in fields:
-        return _LOOKING if answer else None
-    version = re.match(r"[\d.]+", fields.get("Zookeeper version", ""))
-    return ServerStatus(
-        _STATES.get(fields["Mode"], "leading"), int(fields["Zxid"], 16), version[0] if version else "unknown"
-    )
+    return status_in(answer.decode(errors="replace"))

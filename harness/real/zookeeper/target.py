@@ -10,11 +10,13 @@ from typing import Any
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.run.redaction import secrets_in
+from fencepost.harness.real.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.zookeeper.clients import ZooKeeperClients
-from fencepost.harness.real.zookeeper.ensemble import TICK_MS, Ensemble
+from fencepost.harness.real.zookeeper.ensemble import Ensemble
+from fencepost.harness.real.zookeeper.servers import TICK_MS
 from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
 from fencepost.histories.event import Event
@@ -38,7 +40,7 @@ _ROLES = {
 }
 
 
-class ZooKeeperTarget:
+class ZooKeeperTarget(SandboxTarget):
     """A real ZooKeeper ensemble as the system under test.
 
     Implements `lifecycle.RealTarget`.
@@ -48,7 +50,6 @@ class ZooKeeperTarget:
     name = "zookeeper"
     mode: HistoryMode = "zookeeper"
     place = "on this machine"
-    sandbox = Sandbox
     #: The simulation mode whose kinds of fault apply.
     kinds_mode: Mode = "zk"
     #: Long enough for a busy machine.

@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "unpause")
 _PLACEHOLDER = "YOUR_COMMAND"
-_NO_COMPILER = "for network faults, install a C compiler and reinstall Fencepost"
 #: The options of all `real` commands.
 REAL_RUN = (
     shared.DURATION.here(unset="as long as the schedule, or 30s"),
@@ -214,7 +213,6 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
 
 def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", spec: "RealRunSpec") -> None:
     """Add the cluster and, unless --flaw chooses them, the faults that it does not support."""
-    from fencepost.harness.real.network.proxies import LIMITS
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
@@ -224,11 +222,7 @@ def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", s
             if why is not None and why != cluster.NOT_APPLICABLE:
                 reasons.setdefault(why, []).append(kind)
     screen.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
-    if cluster.sandbox.why_no_network is not None:
-        limits = LIMITS if cluster.sandbox.link_control else _NO_COMPILER
-        screen.listed(
-            "note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}; {limits}"], style="yellow"
-        )
+    screen.listed("note", cluster.limits, style="yellow")
     omitted = [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()]
     number = count(sum(map(len, reasons.values())), "kind")
     screen.listed("omitted", omitted if screen.verbose or not omitted else [f"{number} of fault (--verbose says why)"])

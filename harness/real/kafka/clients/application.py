@@ -21,25 +21,19 @@ from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition
 from fencepost.harness.real.kafka.clients.process import ClientProcess
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations, sizes_of
+from fencepost.harness.real.kafka.clients.recording import completion_of, invocation_of, is_decided, is_hopeless
 from fencepost.harness.real.kafka.clients.tiers import tiers_of
 from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
+from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.vocabulary import Txn
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import (
-    ADMINISTRATION,
-    BY_STATE,
-    COMMIT,
-    JOIN,
-    PRODUCE,
     READS,
-    is_definite,
-    outcome,
 )
-from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.protocol import errors
 
 _POLL_MS = 500
@@ -49,9 +43,6 @@ if TYPE_CHECKING:
     from fencepost.harness.real.kafka.clients.librdkafka.transactions import Transactions
 
 _TRANSACTIONAL = ("txn", "init-transactions")
-_REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
-#: The fields of an operation that control the workload and are not part of the request.
-_WORKLOAD_FIELDS = ("at_us", "client", "f", "key", "retry", "repeat_until_us", "insist", "latest_us")
 _BACKOFF_S = 0.1
 
 
@@ -71,7 +62,7 @@ class Application:
         clients: int,
         connector: Connector,
         clock: WallClock,
-        recorder: WallRecorder,
+        recorder: RunRecorder,
         stopping: threading.Event,
         prefix: str = "",
         node: int | None = None,
@@ -154,9 +145,7 @@ class Application:
         An operation with `insist` is repeated until it succeeds, is refused permanently, or the client is stopped.
         """
         while (error := self._attempt(operation)) is not None and operation.insist:
-            if is_refusal(error) or (operation.f == "alter-config" and _is_decided(error)):
-                break
-            if self._stopping.wait(_BACKOFF_S):
+            if is_hopeless(operation, error) or self._stopping.wait(_BACKOFF_S):
                 break
         return error
 
@@ -185,38 +174,14 @@ class Application:
 
     def _invocation(self, operation: Op) -> tuple[str | None, dict[str, Any]] | None:
         """Return the invocation's key and value, as simulated clients record them; None if there is nothing to do."""
-        f = operation.f
-        if f in ("produce", "final-read"):
-            value = _isolation(operation.isolation_level)
-            if f == "produce":
-                value = {
-                    "records": [self._process.new_record() for _ in sizes_of(operation)],
-                    "acks": operation.acks,
-                    "idempotent": operation.idempotent,
-                }
-            return f"{operation.topic}-{operation.partition}", value
-        if f == "poll":
-            instance = {"instance": operation.instance} if operation.instance else {}
-            return None, {
-                "group": operation.group,
-                **instance,
-                **_isolation(operation.isolation_level or self._connector.isolation_level),
-            }
-        if f == "subscribe":
-            return operation.group, {"topics": list(operation.topics)}
-        if f == "commit-offsets":
+        is_stable = self._is_read_by_librdkafka(operation)
+        key, value = invocation_of(operation, self._connector.isolation_level, is_stable)
+        if operation.f == "produce":
+            return key, {"records": [self._process.new_record() for _ in sizes_of(operation)], **value}
+        if operation.f == "commit-offsets":
             positions = self._consumer.positions(operation)
-            return None if positions is None else (operation.group, positions)
-        if f in ("fetch-offsets", "final-offsets"):
-            return operation.group, {
-                "partitions": [f"{topic}-{index}" for topic, index in operation.partitions],
-                "require_stable": self._is_read_by_librdkafka(operation),
-            }
-        if f == "describe-group":
-            return operation.group, {}
-        if f == "delete-records":
-            return f"{operation.topic}-{operation.partition}", {"offset": operation.offset}
-        return operation.key or None, operation.without(*_WORKLOAD_FIELDS).to_data()
+            return None if positions is None else (key, positions)
+        return key, value
 
     def _answer(self, operation: Op, value: dict[str, Any]) -> Answer:
         f = operation.f
@@ -274,37 +239,21 @@ class Application:
                 return {**answer, "unanswered": unanswered} if unanswered and operation.f not in READS else answer
             except RequestFailed as failure:
                 is_late = time.monotonic() > until_s and failure.error != errors.INVALID_REPLICATION_FACTOR
-                if _is_decided(failure.error) or not again or is_late or self._stopping.is_set():
+                if is_decided(failure.error) or not again or is_late or self._stopping.is_set():
                     raise RequestFailed(failure.error, in_doubt=unanswered > 0, never_sent=failure.never_sent) from None
                 if not failure.never_sent:
                     unanswered += 1
             time.sleep(_BACKOFF_S)
 
     def _record_failure(self, operation: Op, key: str | None, value: dict[str, Any], failure: RequestFailed) -> None:
-        """Record `fail` for a read or an unsent request. Otherwise the error decides on `fail` or `info`."""
-        f, request = operation.f, _REQUESTS.get(operation.f, ADMINISTRATION)
-        if f in READS or (failure.never_sent and not failure.in_doubt):
-            type_ = FAIL
-        else:
-            type_ = outcome(request, failure.error, failure.in_doubt)
-        is_unsent = failure.never_sent and f not in READS and not is_refusal(failure.error)
-        error = errors.NEVER_SENT if is_unsent else failure.error
+        f = operation.f
+        type_, error = completion_of(f, failure.error, failure.in_doubt, failure.never_sent)
         self._process.write(type_, f, key, value, error)
         if type_ == INFO:
             if f == "produce":
                 self._producer_operations.forget(operation)
             elif f in ("commit-offsets", "subscribe"):
                 self._consumer.close()
-
-
-def _isolation(level: str | None) -> dict[str, Any]:
-    """Return an invocation's field for the isolation level. The default, read_uncommitted, has none."""
-    return {"isolation_level": level} if level == READ_COMMITTED else {}
-
-
-def _is_decided(error: str) -> bool:
-    """Return whether a retry of an admin request would get the same error."""
-    return is_definite(ADMINISTRATION, error) or error in BY_STATE or is_refusal(error)
 
 
 def read_all(connector: Connector, operation: Op) -> dict[str, Any]:

@@ -13,7 +13,6 @@ from typing import Any
 
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
-from fencepost.harness.real.kafka.connection.connector import allows_tls_1_2
 from fencepost.harness.real.kafka.connection.consumer_settings import (
     AUTO_COMMIT,
     ISOLATION,
@@ -21,6 +20,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
     read_consumer_settings,
     uses_consumer_protocol,
 )
+from fencepost.harness.real.kafka.connection.tls import allows_tls_1_2
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header

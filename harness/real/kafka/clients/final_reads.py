@@ -23,11 +23,21 @@ def is_final_read(operation: Op) -> bool:
     return operation.f in _READS and bool(operation.insist)
 
 
-class FinalReadGate:
-    """Holds the final reads of all clients until the cluster has recovered.
+def may_read_back(cluster: RealCluster) -> bool:
+    """Return whether the cluster has recovered, or half of the recovery period is over.
 
-    It opens anyway after half of the recovery period, so that a cluster that lacks a broker is still read.
+    So a cluster that lacks a broker is still read.
     """
+    heal = next((event for event in reversed(cluster.recorder.events) if isinstance(event, Heal)), None)
+    if heal is None:
+        return False
+    is_overdue = cluster.clock.now_us >= heal.time_us + heal.quiet_us // 2
+    # `recovery_checked` is false if the run has given up on the recovery, as when a broker could not be started.
+    return is_overdue or not cluster.recovery_checked or cluster.has_recovered()
+
+
+class FinalReadGate:
+    """Holds the final reads of all clients until `may_read_back`."""
 
     def __init__(self, cluster: RealCluster, stopping: threading.Event) -> None:
         self._cluster = cluster
@@ -40,13 +50,4 @@ class FinalReadGate:
         """Return when a read that is planned for this time may begin, or when the clients are stopped."""
         with self._polling:
             while not self._is_open and not self._stopping.wait(_POLL_S):
-                self._is_open = self._cluster.clock.now_us >= planned_us and self._is_ready()
-
-    def _is_ready(self) -> bool:
-        cluster = self._cluster
-        heal = next((event for event in reversed(cluster.recorder.events) if isinstance(event, Heal)), None)
-        if heal is None:
-            return False
-        is_overdue = cluster.clock.now_us >= heal.time_us + heal.quiet_us // 2
-        # `recovery_checked` is false if the run has given up on the recovery, as when a broker could not be started.
-        return is_overdue or not cluster.recovery_checked or cluster.has_recovered()
+                self._is_open = self._cluster.clock.now_us >= planned_us and may_read_back(self._cluster)

@@ -6,7 +6,8 @@ so the client goes on under a new process id.
 
 from typing import Any
 
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.histories.event import INFO, INVOKE, Event
 
 
@@ -16,7 +17,7 @@ class ClientProcess:
     first: its first process id. Each `info` adds `clients` to the id.
     """
 
-    def __init__(self, first: int, clients: int, clock: WallClock, recorder: WallRecorder) -> None:
+    def __init__(self, first: int, clients: int, clock: WallClock, recorder: RunRecorder) -> None:
         self.first = self._id = first
         self._clients = clients
         self._clock = clock

@@ -8,10 +8,9 @@ In `Phases`, the faults last from `faults_us` to `heal_us`, and the final reads 
 """
 
 import itertools
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from fencepost.harness.real.kafka.connection.codecs import installed_codecs
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.harness.simulation.workload.clients import GROUPS, LATE_TOPIC, Operations, membership
@@ -92,10 +91,11 @@ def _must_succeed(operation: Op, times: Phases) -> bool:
     )
 
 
-def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us: int, end_us: int) -> Iterator[Op]:
+def load(
+    seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us: int, end_us: int, codecs: Sequence[str]
+) -> Iterator[Op]:
     """Yield one client's share of the extra load: one operation every `pause_us`."""
     rng = Stream(seed, f"load {client}")
-    codecs = installed_codecs()
     for number, at_us in enumerate(range(begin_us + rng.below(pause_us), end_us, pause_us)):
         operation = Op(at_us=at_us, client=client, latest_us=at_us + _LATE_US)
         if number % _POLL_CYCLE < 2:

@@ -1,7 +1,5 @@
 """Checks for compression codecs. kafka-python has gzip built in; the others come with the extra `real`."""
 
-from kafka import codec
-
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.histories.errors import InputError
 
@@ -10,6 +8,8 @@ _PACKAGES = {"lz4": "lz4", "snappy": "python-snappy", "zstd": "zstandard"}
 
 def installed_codecs() -> list[str]:
     """Return the values of `compression.type` that the consumers can read."""
+    from kafka import codec  # a run in virtual time does not need the library
+
     return ["none", "gzip", *(name for name in _PACKAGES if getattr(codec, f"has_{name}")())]
 
 

@@ -4,7 +4,6 @@ The library may retry only where that cannot duplicate an effect: an idempotent 
 answer.
 """
 
-import ssl
 from collections.abc import Mapping, Sequence
 from copy import copy
 from importlib.util import find_spec
@@ -14,13 +13,12 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.errors import KafkaConnectionError, SaslAuthenticationFailedError
 from kafka.net.compat import KafkaNetClient
 
+from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES, READ_UNCOMMITTED
+from fencepost.harness.real.kafka.connection.tls import allows_tls_1_2
 from fencepost.model.configuration.modelled import ClientConfig
 
 #: The highest number of retries that the library accepts.
 _ALWAYS = 2**31 - 1
-READ_UNCOMMITTED = "read_uncommitted"
-#: What a fetch may return of one partition. It is small, so that fetches fill and end inside a batch.
-FETCH_BYTES = 32_768
 
 
 class Connector:
@@ -161,12 +159,6 @@ class Connector:
             request_timeout_ms=self._request_timeout_ms,
             fetch_max_wait_ms=100,
         )
-
-
-def allows_tls_1_2(security: Mapping[str, Any]) -> bool:
-    """Return whether the user's settings allow TLS 1.2, which librdkafka cannot turn off."""
-    context = security.get("ssl_context")
-    return context is None or context.minimum_version <= ssl.TLSVersion.TLSv1_2
 
 
 def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> Any:

@@ -10,6 +10,9 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 from fencepost.model.configuration.values import refused
 
 PROTOCOL, ISOLATION, AUTO_COMMIT = "group.protocol", "isolation.level", "enable.auto.commit"
+READ_UNCOMMITTED = "read_uncommitted"
+#: What a fetch may return of one partition. It is small, so that fetches fill and end inside a batch.
+FETCH_BYTES = 32_768
 _STRATEGY, _REMOTE_ASSIGNOR = "partition.assignment.strategy", "group.remote.assignor"
 #: The timeouts that librdkafka accepts, with its limits in milliseconds.
 _LIMITS = {

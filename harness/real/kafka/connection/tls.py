@@ -14,6 +14,7 @@ import textwrap
 from collections.abc import Mapping
 from pathlib import Path
 from secrets import token_hex
+from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.properties_file import Property
@@ -250,3 +251,9 @@ def _tool(store: Property, command: list[str], **passwords: str) -> str:
         also = " and ssl.key.password" if kind == "keystore" else ""
         raise InputError(f"{store.origin}: {tool} cannot open {store.value}; check ssl.{kind}.password{also}")
     return done.stdout
+
+
+def allows_tls_1_2(security: Mapping[str, Any]) -> bool:
+    """Return whether the user's settings allow TLS 1.2, which librdkafka cannot turn off."""
+    context = security.get("ssl_context")
+    return context is None or context.minimum_version <= ssl.TLSVersion.TLSv1_2

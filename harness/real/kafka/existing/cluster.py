@@ -21,19 +21,23 @@ from kafka.errors import for_code
 from fencepost.checkers.kafka.black_box.refusals import is_denied, is_refusal
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
-from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
+from fencepost.harness.real.kafka.clients.pool import KafkaClients
 from fencepost.harness.real.kafka.connection.bootstrap import connect
 from fencepost.harness.real.kafka.connection.codecs import require_codec
 from fencepost.harness.real.kafka.connection.connector import Connector, api_keys
 from fencepost.harness.real.kafka.connection.failures import FAILURES, name_of
 from fencepost.harness.real.kafka.existing.cleanup import clean_up, may_have_acls
 from fencepost.harness.real.kafka.existing.commands import COMMANDS_OF, CommandFailed, Commands
-from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
 from fencepost.harness.real.kafka.observation.figures import figures
-from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS, MetadataObserver
+from fencepost.harness.real.kafka.observation.metadata import OBSERVATIONS
+from fencepost.harness.real.kafka.observation.observer import MetadataObserver
+from fencepost.harness.real.kafka.observation.polled_cluster import Operators, PolledCluster
 from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.system.deadlines import within
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
@@ -112,7 +116,7 @@ class NoSandbox(Sandbox):
         pass
 
 
-class ExistingCluster(ObservedCluster):
+class ExistingCluster(PolledCluster):
     """The brokers of an existing cluster. Only faults for which the user gave commands can be injected."""
 
     NOT_APPLICABLE = "on an existing cluster, only faults with a command (--kill, --stop, --pause) can be injected"
@@ -127,7 +131,7 @@ class ExistingCluster(ObservedCluster):
         commands: Commands,
         prefix: str,
     ) -> None:
-        recorder = WallRecorder(clock)
+        recorder = RunRecorder(clock)
         super().__init__(sandbox, clock, recorder)
         self.brokers = found.brokers
         # Clients have node ids too. They start where a simulation's do, or else above the last broker's.
@@ -238,7 +242,7 @@ class ExistingCluster(ObservedCluster):
         return brokers + clean_up(self.connector, self.prefix, may_have_acls(self.recorder.events))
 
 
-class ExistingTarget:
+class ExistingTarget(SandboxTarget):
     """An existing cluster as the system under test. Raises InputError, in one line, if the cluster cannot be used.
 
     bootstrap: HOST:PORT of each server.

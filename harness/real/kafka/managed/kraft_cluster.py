@@ -4,12 +4,8 @@ A host is a node's folder and address on this machine, and the sandbox holds all
 the servers' files and gives their commands. The base class starts the processes and injects the faults.
 """
 
-import re
-import shutil
 import subprocess
 import time
-import uuid
-from base64 import urlsafe_b64encode
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -20,55 +16,35 @@ from fencepost.harness.java.distributions import java_command
 from fencepost.harness.real.hosts.host import START_S, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.transactions_workload import UNREPLICATED_TOPIC
-from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
+from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
-from fencepost.harness.real.kafka.observation.metadata_log import OF_TOPICS, MetadataLog, RecordKinds
+from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
+from fencepost.harness.real.kafka.observation.metadata_records import OF_TOPICS, RecordKinds
 from fencepost.harness.real.kafka.observation.observer import MetadataObserver
-from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
-from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_BROKERS
+from fencepost.harness.real.kafka.observation.polled_cluster import Operators, PolledCluster
+from fencepost.harness.real.kafka.servers import (
+    BROKER_PORT,
+    CLUSTER_ID,
+    CONTROLLER_PORT,
+    FORMATTED_NODE,
+    MAIN_CLASS,
+    NOT_ON_KRAFT,
+    SERVER_PROPERTIES,
+    copy_storage,
+    format_command,
+    kraft_identity,
+    refused_settings,
+    write_server_properties,
+)
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.simulation.spec.topics import TOPICS
-from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.errors import FencepostError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
-from fencepost.nemesis.kinds import KINDS
 
-BROKER_PORT, CONTROLLER_PORT = 9092, 9093
-#: Defaults for a small cluster with quick failover, segments that roll and fetches that fill. The user's override them.
-_SETTINGS = {
-    "offsets.topic.num.partitions": "3",
-    "transaction.state.log.num.partitions": "3",
-    "controller.quorum.election.timeout.ms": "500",
-    "controller.quorum.fetch.timeout.ms": "1000",
-    "controller.quorum.election.backoff.max.ms": "300",
-    "controller.quorum.request.timeout.ms": "1000",
-    "broker.heartbeat.interval.ms": "500",
-    "broker.session.timeout.ms": "3000",
-    "replica.lag.time.max.ms": "5000",
-    "replica.socket.timeout.ms": "3000",
-    "controller.socket.timeout.ms": "3000",
-    "group.min.session.timeout.ms": "1000",
-    "group.initial.rebalance.delay.ms": "0",
-    "zookeeper.session.timeout.ms": "3000",
-    "zookeeper.connection.timeout.ms": "18000",
-    "log.segment.bytes": "1048576",
-    "log.roll.ms": "5000",
-    "replica.fetch.max.bytes": str(FETCH_BYTES),
-    "num.network.threads": "1",
-    "num.io.threads": "2",
-    "log.cleaner.dedupe.buffer.size": "2097152",
-    "auto.create.topics.enable": "false",
-}
-#: Properties that describe the user's own hosts. They are ignored, and Fencepost sets those that it needs.
-_HOST_SPECIFIC = re.compile(
-    r"(process\.roles|node\.id|broker\.id|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?"
-    r"|metadata\.log\.dir|zookeeper\.connect|controller\.listener\.names|.*listeners?(\..*)?"
-    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*"
-    r"|rsm\.config\..*|remote\.log\.metadata\.manager\..*|rlmm\.config\..*(bootstrap|security|sasl|ssl)\..*)"
-)
 #: Log warnings, changes of leaders and ISRs, and truncations to standard output.
 LOGGING = """log4j.rootLogger=WARN, stdout
 log4j.appender.stdout=org.apache.log4j.ConsoleAppender
@@ -79,31 +55,9 @@ log4j.logger.org.apache.kafka.storage.internals.log.UnifiedLog=INFO
 log4j.logger.kafka.log.UnifiedLog=INFO
 """
 _WARM_UP_S = 20
-#: Any 16 bytes, in Kafka's base64.
-CLUSTER_ID = "ZmVuY2Vwb3N0LXJlYWwtIQ"
 
 
-def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
-    """Return the settings that all nodes share: the user's (`own`) on top of Fencepost's defaults."""
-    replicas = str(min(3, shape.brokers))
-    min_isr = str(min(2, shape.brokers))
-    of_share_topic = {
-        "share.coordinator.state.topic.replication.factor": replicas,
-        "share.coordinator.state.topic.min.isr": min_isr,
-    }
-    return {
-        **_SETTINGS,
-        "default.replication.factor": replicas,
-        "offsets.topic.replication.factor": replicas,
-        "transaction.state.log.replication.factor": replicas,
-        "min.insync.replicas": min_isr,
-        "transaction.state.log.min.isr": min_isr,
-        **(of_share_topic if any(name.startswith("share.coordinator.") for name in own) else {}),
-        **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)},
-    }
-
-
-class KafkaCluster(ObservedCluster):
+class KafkaCluster(PolledCluster):
     """Controllers 101, 102, ... and brokers 1, 2, ..., or nodes that are both.
 
     settings: what all nodes share.
@@ -111,12 +65,7 @@ class KafkaCluster(ObservedCluster):
     features: the levels that differ from those of a new cluster.
     """
 
-    UNSUPPORTED: ClassVar[dict[str, str]] = {
-        **RealCluster.UNSUPPORTED,
-        **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items() if kind.modes == ("zk",)},
-        **NOT_ON_BROKERS,
-    }
-
+    UNSUPPORTED: ClassVar[dict[str, str]] = NOT_ON_KRAFT
     on_zookeeper = False
 
     def __init__(
@@ -132,7 +81,7 @@ class KafkaCluster(ObservedCluster):
         topics: Sequence[str] = (*TOPICS, UNREPLICATED_TOPIC),
         features: Mapping[str, int] | None = None,
     ) -> None:
-        super().__init__(sandbox, clock, WallRecorder(clock))
+        super().__init__(sandbox, clock, RunRecorder(clock))
         self._features = features or {}
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
         self.client_ids = shape.client_ids()
@@ -195,8 +144,8 @@ class KafkaCluster(ObservedCluster):
     def command(self, node_id: int) -> Sequence[str]:
         return java_command(
             self.class_paths.get(node_id, self._class_path),
-            "kafka.Kafka",
-            "server.properties",
+            MAIN_CLASS,
+            SERVER_PROPERTIES,
             options=[f"-Dlog4j.configuration=file:{self.sandbox.work / 'log4j.properties'}"],
         )
 
@@ -210,16 +159,7 @@ class KafkaCluster(ObservedCluster):
             self._metadata = self.metadata_log(OF_TOPICS)
         records = self._metadata.read_new(self.host(controller).address)
         if records:
-            value = {"end_offset": self._metadata.next_offset, "digest": "", "role": "controller", "records": records}
-            self.recorder.observe(
-                time_us=0,  # the recorder sets the time
-                f="metadata-applied",
-                node=controller,
-                key=None,
-                value=value,
-                error=None,
-                epochs=None,
-            )
+            self.record_committed(controller, self._metadata.next_offset, records)
 
     def metadata_log(self, kinds: RecordKinds) -> MetadataLog:
         """Return a new reader of these records of the quorum."""
@@ -228,80 +168,31 @@ class KafkaCluster(ObservedCluster):
     # --- a node's files -----------------------------------------------------------------------------------------------
 
     def _prepare(self, node: int, storage: Path) -> None:
-        folder = self.host(node).folder
-        shutil.copytree(storage, folder / "data")
-        meta = folder / "data" / "meta.properties"
-        known = dict(line.split("=", 1) for line in meta.read_text(encoding="utf-8").splitlines() if "=" in line)
-        write_properties(meta, {**known, "node.id": str(node), "directory.id": in_base64(directory_id(node))})
+        copy_storage(storage, self.host(node))
         self.configure(node)
 
     def configure(self, node: int) -> None:
         """Write the node's server.properties."""
-        folder = self.host(node).folder
-        write_properties(
-            folder / "server.properties", {**self.settings, **self.identity(node), "log.dirs": str(folder / "data")}
-        )
+        write_server_properties(self.host(node), self.settings | self.identity(node))
 
     def identity(self, node: int) -> dict[str, str]:
         """Return the properties with the node's id, roles and listeners, and the addresses of the voters."""
-        address = self.host(node).address
-        voters = ",".join(f"{voter}@{self.host(voter).address}:{CONTROLLER_PORT}" for voter in self.controllers)
-        listeners = {
-            "broker": f"PLAINTEXT://{address}:{BROKER_PORT}",
-            "controller": f"CONTROLLER://{address}:{CONTROLLER_PORT}",
-        }
-        roles = [role for role, nodes in (("broker", self.brokers), ("controller", self.controllers)) if node in nodes]
-        return {
-            "process.roles": ",".join(roles),
-            "node.id": str(node),
-            "controller.quorum.voters": voters,
-            "listeners": ",".join(listeners[role] for role in roles),
-            "controller.listener.names": "CONTROLLER",
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-        }
+        return kraft_identity(self, node)
 
     def formatting(self) -> tuple[dict[str, str], list[str]]:
         """Return the identity of the node whose storage is formatted, and further options of `kafka-storage format`."""
-        identity = {
-            "process.roles": "controller",
-            "node.id": "1",
-            "controller.quorum.voters": "1@127.0.0.1:1",
-            "listeners": "CONTROLLER://127.0.0.1:1",
-            "controller.listener.names": "CONTROLLER",
-        }
-        return identity, []
+        return dict(FORMATTED_NODE), []
 
     def _formatted(self) -> Path:
         """Format one log directory and return it. All nodes get a copy, because starting Java for each is slow."""
-        folder, settings = self.sandbox.work / "storage", self.sandbox.work / "format.properties"
+        folder = self.sandbox.work / "storage"
         identity, options = self.formatting()
-        write_properties(settings, {**self.settings, **identity, "log.dirs": str(folder)})
-        features = [f"--feature={name}={level}" for name, level in self._features.items()]
-        arguments = ["format", "-t", CLUSTER_ID, "-c", str(settings), *features, *options]
-        command = java_command(self._class_path, "kafka.tools.StorageTool", *arguments)
+        arguments = format_command(folder, self.settings | identity, self._features)
+        command = java_command(self._class_path, *arguments, *options)
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
         except subprocess.TimeoutExpired:
             raise FencepostError(f"Kafka has not formatted its storage after {START_S} s") from None
         if done.returncode:
-            output = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
-            raise InputError(f"Kafka refuses these settings: {output[-1] if output else 'it does not say why'}")
+            raise refused_settings(done.stdout + done.stderr)
         return folder
-
-
-def directory_id(node: int) -> uuid.UUID:
-    """Return the id of a node's log directory. Kafka reserves the lowest ids."""
-    return uuid.UUID(int=(1 << 120) + node)
-
-
-def in_base64(identifier: uuid.UUID) -> str:
-    """Return an id as Kafka's files and tools write it."""
-    return urlsafe_b64encode(identifier.bytes).decode().rstrip("=")
-
-
-def write_properties(file: Path, properties: Mapping[str, str]) -> None:
-    """Write a Java properties file."""
-    file.write_text(
-        "".join(f"{name}={value.replace(chr(92), chr(92) * 2)}\n" for name, value in properties.items()),
-        encoding="utf-8",
-    )

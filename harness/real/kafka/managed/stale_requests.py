@@ -9,7 +9,8 @@ from typing import Any
 from kio.schema.errors import ErrorCode
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, CONTROLLER_PORT, KafkaCluster
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
 
 _TIMEOUT_S = 10.0
 #: An epoch below any that a controller hands out.

@@ -11,17 +11,20 @@ from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.java.distributions import with_local_store
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.choice import SHARE_LOCK, ClientChoice
-from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
-from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
+from fencepost.harness.real.kafka.clients.pool import KafkaClients
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.local_store import TIERED_TOPIC_CONFIG, store_settings, tiering_defaults
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
 from fencepost.harness.real.kafka.managed.upgrade import PROTOCOL_VERSION, RollingUpgrade, protocol_version_of
 from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
 from fencepost.harness.real.kafka.observation.figures import figures
-from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS
+from fencepost.harness.real.kafka.observation.metadata import OBSERVATIONS
 from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.kafka.servers import settings_for
 from fencepost.harness.real.run.execution import Clients
 from fencepost.harness.real.run.redaction import public, secrets_in
+from fencepost.harness.real.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.text.words import shape_words
@@ -47,7 +50,7 @@ CLIENTS = {
 }
 
 
-class KafkaTarget:
+class KafkaTarget(SandboxTarget):
     """Makes the parts of one run. The shared code calls `cluster` and `clients` before it, and `header` after it.
 
     shape: the numbers of nodes and clients.
@@ -60,7 +63,6 @@ class KafkaTarget:
 
     name = "kafka"
     place = "on this machine"
-    sandbox = Sandbox
     kraft_cluster = KafkaCluster
     #: Long enough for a busy machine.
     recovery_us = 120_000_000

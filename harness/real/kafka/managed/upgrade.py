@@ -10,10 +10,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from fencepost.harness.java.class_paths import release_of
-from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
+from fencepost.harness.real.kafka.clients.plan import WARM_UP_US
 from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.harness.real.kafka.managed.features import METADATA_VERSION, levels_to_raise, raise_level
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, CONTROLLER_PORT, KafkaCluster
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.histories.vocabulary import UpgradePhase, UpgradeRestart
 
 PROTOCOL_VERSION = "inter.broker.protocol.version"

@@ -12,16 +12,13 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, LOGGING, KafkaCluster
-from fencepost.harness.real.kafka.observation.metadata_znodes import metadata_records
-from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.kafka.managed.kraft_cluster import LOGGING, KafkaCluster
+from fencepost.harness.real.kafka.servers import NOT_ON_ZOOKEEPER, zookeeper_identity
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET
-from fencepost.harness.real.zookeeper.transaction_log import committed_changes
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
-from fencepost.nemesis.kinds import KINDS
 
 _ANSWER_S = 2.0
 
@@ -29,15 +26,7 @@ _ANSWER_S = 2.0
 class KafkaOnZooKeeper(KafkaCluster):
     """Brokers 1, 2, ..., each of which may be the controller, and ZooKeeper servers 201, 202, ..."""
 
-    UNSUPPORTED: ClassVar[dict[str, str]] = {
-        **{kind: why for kind, why in KafkaCluster.UNSUPPORTED.items() if kind != "delete-controller"},
-        "expire-session": "ending a broker's session needs the session's password",
-        **{
-            name: RealCluster.NOT_APPLICABLE
-            for name, kind in KINDS.items()
-            if kind.plane == "administration" and kind.modes == ("kraft",)
-        },
-    }
+    UNSUPPORTED: ClassVar[dict[str, str]] = NOT_ON_ZOOKEEPER
     on_zookeeper = True
 
     def __init__(
@@ -83,12 +72,7 @@ class KafkaOnZooKeeper(KafkaCluster):
         return self._ensemble.command(node_id) if node_id in self.zookeepers else super().command(node_id)
 
     def identity(self, node: int) -> dict[str, str]:
-        """Return the properties with the broker's id and listener, and the addresses of the ensemble."""
-        return {
-            "broker.id": str(node),
-            "zookeeper.connect": self._ensemble.connect_string,
-            "listeners": f"PLAINTEXT://{self.host(node).address}:{BROKER_PORT}",
-        }
+        return zookeeper_identity(self.host(node), self._ensemble.connect_string)
 
     def poll_state(self) -> None:
         super().poll_state()
@@ -97,12 +81,7 @@ class KafkaOnZooKeeper(KafkaCluster):
 
     def read_final_state(self) -> None:
         """Record the committed metadata, from the ensemble's transaction logs."""
-        records = metadata_records(committed_changes([self.host(node).folder for node in self.zookeepers]))
-        self.observe(
-            "metadata-applied",
-            self.zookeepers[0],
-            {"end_offset": len(records), "digest": "", "role": "controller", "records": records},
-        )
+        self.record_znodes()
 
     def _poll_controller(self) -> None:
         """Record which broker has claimed /controller, and its epoch. One transaction writes both znodes."""

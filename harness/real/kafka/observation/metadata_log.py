@@ -6,7 +6,6 @@ and settings below the high watermark.
 """
 
 import uuid
-from collections.abc import Mapping
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -14,44 +13,13 @@ from typing import Any
 from kio.records.readers import read_batch
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.real.kafka.observation.metadata_records import OF_TOPICS, MetadataSchemas, RecordKinds
 
 #: Uuid.METADATA_TOPIC_ID.
 _TOPIC_ID = uuid.UUID(int=1)
 _TIMEOUT_S = 0.5
 #: The bit of a batch's attributes that marks control records, such as a change of leader.
 _CONTROL = 0x20
-_RESOURCES = {2: "topic", 4: "broker"}
-#: Some kinds of record, each with Kafka's field names -> those of histories.
-RecordKinds = Mapping[str, Mapping[str, str]]
-#: The records that clients cause.
-OF_TOPICS: RecordKinds = {
-    "TopicRecord": {"Name": "name", "TopicId": "topic_id"},
-    "RemoveTopicRecord": {"TopicId": "topic_id"},
-    "ConfigRecord": {
-        "ResourceType": "resource_type",
-        "ResourceName": "resource_name",
-        "Name": "name",
-        "Value": "value",
-    },
-}
-_OF_PARTITION = {
-    "TopicId": "topic_id",
-    "PartitionId": "partition",
-    "Leader": "leader",
-    "Isr": "isr",
-    "Replicas": "replicas",
-}
-#: The records that decide where each partition is, and which brokers can have one.
-OF_PARTITIONS_AND_BROKERS: RecordKinds = {
-    **OF_TOPICS,
-    "PartitionRecord": _OF_PARTITION,
-    "PartitionChangeRecord": _OF_PARTITION,
-    "RegisterBrokerRecord": {"BrokerId": "broker_id", "IncarnationId": "incarnation_id", "Fenced": "fenced"},
-    "BrokerRegistrationChangeRecord": {"BrokerId": "broker_id", "Fenced": "fenced"},
-}
-#: BrokerRegistrationFencingChange. Any other value leaves the broker as it is.
-_FENCING_CHANGES = {1: True, -1: False}
 
 
 class MetadataLog:
@@ -128,20 +96,6 @@ class MetadataLog:
                 break
             if not batch.attributes & _CONTROL:
                 for index, record in enumerate(batch.records):
-                    found += self._decoded(batch.base_offset + index, record.value or b"")
+                    found += self._schemas.for_history(batch.base_offset + index, record.value or b"", self._kinds)
             self.next_offset, self._last_epoch = end_offset, batch.partition_leader_epoch
         return found
-
-    def _decoded(self, offset: int, value: bytes) -> list[list[Any]]:
-        # After an upgrade, other records may have versions that these schemas lack.
-        if self._schemas.kind_of(value) not in self._kinds:
-            return []
-        kind, fields = self._schemas.decode(value)
-        named = {name: fields[theirs] for theirs, name in self._kinds[kind].items()}
-        if kind == "BrokerRegistrationChangeRecord":
-            named["fenced"] = _FENCING_CHANGES.get(named["fenced"])
-        if "topic_id" in named:
-            named["topic_id"] = str(named["topic_id"])
-        if "resource_type" in named:
-            named["resource_type"] = _RESOURCES.get(named["resource_type"], "other")
-        return [[offset, kind, named]]

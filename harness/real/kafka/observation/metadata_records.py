@@ -5,10 +5,42 @@ import re
 import struct
 import uuid
 import zipfile
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 _FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I", "float64": ">d"}
+_RESOURCES = {2: "topic", 4: "broker"}
+#: Some kinds of record, each with Kafka's field names -> those of histories.
+RecordKinds = Mapping[str, Mapping[str, str]]
+#: The records that clients cause.
+OF_TOPICS: RecordKinds = {
+    "TopicRecord": {"Name": "name", "TopicId": "topic_id"},
+    "RemoveTopicRecord": {"TopicId": "topic_id"},
+    "ConfigRecord": {
+        "ResourceType": "resource_type",
+        "ResourceName": "resource_name",
+        "Name": "name",
+        "Value": "value",
+    },
+}
+_OF_PARTITION = {
+    "TopicId": "topic_id",
+    "PartitionId": "partition",
+    "Leader": "leader",
+    "Isr": "isr",
+    "Replicas": "replicas",
+}
+#: The records that decide where each partition is, and which brokers can have one.
+OF_PARTITIONS_AND_BROKERS: RecordKinds = {
+    **OF_TOPICS,
+    "PartitionRecord": _OF_PARTITION,
+    "PartitionChangeRecord": _OF_PARTITION,
+    "RegisterBrokerRecord": {"BrokerId": "broker_id", "IncarnationId": "incarnation_id", "Fenced": "fenced"},
+    "BrokerRegistrationChangeRecord": {"BrokerId": "broker_id", "Fenced": "fenced"},
+}
+#: BrokerRegistrationFencingChange. Any other value leaves the broker as it is.
+_FENCING_CHANGES = {1: True, -1: False}
 
 
 class MetadataSchemas:
@@ -40,6 +72,21 @@ class MetadataSchemas:
         assert frame == 1, f"unknown frame version {frame}"
         schema = self._by_key[key]
         return schema["name"], reader.fields(schema["fields"], version, schema.get("commonStructs", []))
+
+    def for_history(self, offset: int, value: bytes, kinds: RecordKinds) -> list[list[Any]]:
+        """Return a list with the record's [offset, type, fields], or an empty one if it is not of these kinds."""
+        # After an upgrade, other records may have versions that these schemas lack.
+        if self.kind_of(value) not in kinds:
+            return []
+        kind, fields = self.decode(value)
+        named = {name: fields[theirs] for theirs, name in kinds[kind].items()}
+        if kind == "BrokerRegistrationChangeRecord":
+            named["fenced"] = _FENCING_CHANGES.get(named["fenced"])
+        if "topic_id" in named:
+            named["topic_id"] = str(named["topic_id"])
+        if "resource_type" in named:
+            named["resource_type"] = _RESOURCES.get(named["resource_type"], "other")
+        return [[offset, kind, named]]
 
 
 class _CompactReader:

@@ -14,7 +14,7 @@ The `Stage` provides the clients and the faults. FIRST and SECOND are two partit
 and writes to a partition, `stage.happens` waits a limited time for a condition, and `stage.heal` ends all faults.
 """
 
-from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
+from fencepost.harness.real.kafka.connection.consumer_settings import READ_UNCOMMITTED
 from fencepost.harness.real.kafka.managed.directed import StepFailed
 from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage
 

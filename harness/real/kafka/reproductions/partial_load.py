@@ -16,7 +16,7 @@ from contextlib import ExitStack
 from datetime import timedelta
 from typing import Any
 
-from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
+from fencepost.harness.real.kafka.connection.consumer_settings import READ_UNCOMMITTED
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.managed.directed import StepFailed
 from fencepost.harness.real.kafka.reproductions.slow_loads import LONG_LOGS, Role, connect, hand_over, role_in

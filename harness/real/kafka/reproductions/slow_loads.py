@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from enum import Enum, auto
 
 from fencepost.harness.real.kafka.connection.wire import Connection
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT
 from fencepost.harness.real.kafka.reproductions.stage import Stage
+from fencepost.harness.real.kafka.servers import BROKER_PORT
 from fencepost.histories.workload import Op
 
 #: No segment is closed, so that compaction does not shorten a log. Only the script moves leaders.

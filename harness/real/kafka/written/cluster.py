@@ -5,8 +5,10 @@ from functools import cached_property
 from typing import Any
 
 from fencepost.harness.real.hosts.host import await_all
-from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, CONTROLLER_PORT, KafkaCluster
-from fencepost.harness.real.kafka.observation.metadata_log import OF_PARTITIONS_AND_BROKERS, MetadataLog
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
+from fencepost.harness.real.kafka.observation.metadata_records import OF_PARTITIONS_AND_BROKERS
+from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, MetadataFacts
 from fencepost.histories.workload import Op
 

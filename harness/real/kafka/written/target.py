@@ -6,8 +6,9 @@ from typing import Any
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION, SUPPORTED, read_consumer_settings
-from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.kafka.servers import settings_for
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster
 from fencepost.harness.real.kafka.written.conductor import Conductor
 from fencepost.harness.real.kafka.written.pace import Pace

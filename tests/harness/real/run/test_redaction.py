@@ -23,7 +23,7 @@ def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Pa
     target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
     log = tmp_path / "1.log"
     log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
-    cluster = Mock(controllers=(101,), **{"sandbox.hosts": {1: Mock(log=log, log_text=log.read_text)}})
+    cluster = Mock(controllers=(101,), hosts={1: Mock(log_text=log.read_text)})
     header = target.header(cluster)
     store_logs(cluster, tmp_path, target.secrets)
     kept = (tmp_path / "logs" / "1.log").read_text()

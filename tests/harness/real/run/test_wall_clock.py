@@ -4,7 +4,8 @@ import threading
 import time
 from unittest.mock import Mock
 
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 
 
 def test_callbacks_for_the_same_moment_keep_their_order() -> None:
@@ -37,7 +38,7 @@ def test_a_failing_callback_stops_the_clock_and_is_reported() -> None:
 def test_events_of_many_threads_are_numbered_in_the_order_of_their_times() -> None:
     clock = WallClock()
     clock.begin()
-    recorder = WallRecorder(clock)
+    recorder = RunRecorder(clock)
 
     def write(process: int) -> None:
         for _ in range(500):
@@ -55,6 +56,6 @@ def test_events_of_many_threads_are_numbered_in_the_order_of_their_times() -> No
 
 
 def test_an_observation_gets_the_time_at_which_it_is_recorded() -> None:
-    recorder = WallRecorder(Mock(elapsed_us=7))
+    recorder = RunRecorder(Mock(elapsed_us=7))
     recorder.observe(0, "node-started", 1, None, {}, None, None)
     assert recorder.events[0].time_us == 7

@@ -10,8 +10,8 @@ from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException
 
-from fencepost.harness.real.kafka.connection.connector import FETCH_BYTES, Connector
-from fencepost.harness.real.kafka.connection.consumer_settings import librdkafka_consumer_settings
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES, librdkafka_consumer_settings
 from fencepost.harness.real.kafka.connection.failures import KAFKA_NAMES
 from fencepost.harness.real.kafka.connection.tls import TlsContext
 from fencepost.model.protocol import errors

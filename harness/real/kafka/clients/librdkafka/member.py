@@ -18,7 +18,7 @@ from fencepost.harness.real.kafka.clients.values import record_in
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.consumer_settings import AUTO_COMMIT
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
-from fencepost.harness.real.run.wall_clock import WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
 from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 
@@ -40,7 +40,7 @@ class Member:
     assignment: its partitions, according to its callbacks.
     """
 
-    def __init__(self, connector: Connector, recorder: WallRecorder, node: int) -> None:
+    def __init__(self, connector: Connector, recorder: RunRecorder, node: int) -> None:
         self._connector = connector
         self._recorder = recorder
         self._node = node

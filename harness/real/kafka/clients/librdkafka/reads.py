@@ -10,7 +10,8 @@ from confluent_kafka.admin import AdminClient
 from fencepost.harness.real.kafka.clients.consumer import name
 from fencepost.harness.real.kafka.clients.librdkafka.library import common_settings, error_name
 from fencepost.harness.real.kafka.clients.values import record_in
-from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED, Connector
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.consumer_settings import READ_UNCOMMITTED
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED

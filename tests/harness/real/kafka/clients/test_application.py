@@ -17,12 +17,13 @@ from kafka.errors import (
 from summaries import because
 
 from fencepost.harness.real.kafka.clients.application import Application
-from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.observation.figures import figures
+from fencepost.harness.real.run.recorder import RunRecorder
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.report.lanes import partition_lanes
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
@@ -64,7 +65,7 @@ def application() -> Application:
     clock = WallClock()
     clients = ClientConfig(default_api_timeout_us=5_000_000)
     return Application(
-        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event()
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, RunRecorder(clock), threading.Event()
     )
 
 
@@ -174,7 +175,7 @@ def test_topic_creation_waits_for_missing_brokers_without_a_time_limit(
 ) -> None:
     clock, clients = WallClock(), ClientConfig(default_api_timeout_us=0)
     application = Application(
-        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event()
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, RunRecorder(clock), threading.Event()
     )
     application._admin = Answering(RequestFailed(refused), {"topic_id": "t"})  # type: ignore[assignment]
     application.do(Op("create-topic", at_us=0, key="orders", partition_count=1, retry=True))

@@ -6,7 +6,7 @@ from click.testing import CliRunner
 from fencepost.harness.cli.commands.real.kafka import kafka
 from fencepost.harness.real.kafka.clients.choice import choose_clients
 from fencepost.harness.real.kafka.clients.librdkafka.library import consumer_settings, producer_settings
-from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.reproductions.target import REPRODUCTIONS
 from fencepost.harness.real.run.spec import RealRunSpec

@@ -10,7 +10,8 @@ from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.librdkafka import member, transactions
 from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.histories.event import Event
 from fencepost.histories.transaction_steps import SendPositions
 from fencepost.histories.workload import Op
@@ -34,7 +35,7 @@ class Library:
         monkeypatch.setattr(transactions, "Producer", lambda _: self.producer)
         monkeypatch.setattr(member, "Consumer", lambda _: self.consumer)
         clock, config = WallClock(), ClientConfig()
-        self.recorder = WallRecorder(clock)
+        self.recorder = RunRecorder(clock)
         connector = Connector(["nowhere:1"], {}, config, config, {}, properties)
         self.application = Application(1, 3, connector, clock, self.recorder, threading.Event(), node=1002)
 

@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
-from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.real.kafka.clients.workload import for_real_clients, renamed
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of

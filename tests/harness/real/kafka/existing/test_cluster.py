@@ -23,9 +23,11 @@ from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.existing import cleanup
 from fencepost.harness.real.kafka.existing.cluster import ExistingCluster, ExistingTarget
 from fencepost.harness.real.kafka.existing.commands import Commands
-from fencepost.harness.real.kafka.observation.cluster import Operators, goal_holds
+from fencepost.harness.real.kafka.observation.cluster import goal_holds
+from fencepost.harness.real.kafka.observation.polled_cluster import Operators
 from fencepost.harness.real.run import execution
-from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig
 
@@ -269,7 +271,7 @@ def test_a_command_that_does_nothing_to_its_broker_injects_no_fault(
 
 def test_a_fault_of_administration_counts_once_it_is_answered_ok(kafka: FakeKafka) -> None:
     clock = WallClock()
-    recorder = WallRecorder(clock)
+    recorder = RunRecorder(clock)
     operators = Operators(_CONNECTOR, clock, recorder)
     reached, released = threading.Event(), threading.Event()
 
