@@ -261,6 +261,10 @@ class Header(_TypedObject):
     load: Mapping[str, int] = _NOTHING
     #: What went wrong with the run itself, a sentence each.
     gaps: Sequence[str] = ()
+    #: The servers ran in one JVM, in virtual time.
+    virtual_time: bool = False
+    #: Why the history may not show what the servers do, a sentence each. Not even its violations count then.
+    doubts: Sequence[str] = ()
     #: Whether requests that still fail after the faults can be blamed on the servers.
     recovery_checked: bool = True
 

@@ -64,7 +64,10 @@ def conclude(
         whole.leave_open(Gap(GapKind.DAMAGED, f"the claims in the history's header cannot be read: {error}"))
     for result in results:
         claims.add(_with_name(result.checker, claim) for claim in result.claims)
-    _discount_doubted(header.doubted_rules, claims)
+    _discount(header.doubted_rules, claims, DOUBTED)
+    for doubt in (Gap(GapKind.CRASH, sentence) for sentence in header.doubts):
+        whole.leave_open(doubt)
+        _discount([rule for result in results for rule in result.counts], claims, doubt)
     grouped = by_kind(events)
     try:
         check_completeness(header, grouped, whole)
@@ -91,14 +94,14 @@ def _with_name(checker: str, claim: Claim) -> Claim:
     return named
 
 
-def _discount_doubted(rules: Sequence[str], claims: Claims) -> None:
-    """Leave open the claims that these rules have refuted. The model may be wrong, but that is no pass."""
+def _discount(rules: Sequence[str], claims: Claims, doubt: Gap) -> None:
+    """Leave open the claims that these rules have refuted. The evidence may be wrong, but that is no pass."""
     for rule in rules:
         for claim in claims.values():
             checks = claim.rules.get(rule, Checks())
             if claim.refuted_by.pop(rule, 0) or checks.violated:
                 checks.violated = 0
-                claim.leave_open(DOUBTED)
+                claim.leave_open(doubt)
 
 
 def _close(header: Header, requested: Sequence[ClaimId], claims: Claims) -> None:

@@ -61,7 +61,7 @@ _HEADER = """\
 - `optional_writes`: a run may be valid although no produce succeeded.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
 - `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID, as does one in
-  `simulated_violations`.
+  `simulated_violations`. With an entry in `doubts`, not even the violations count. `virtual_time` marks whole Kafka.
   If `recovery_checked` is
   false, the recovery rules report no violation."""
 

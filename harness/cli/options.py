@@ -204,6 +204,13 @@ FAULTS = Option(
     default="all",
     metavar="all|core|KIND,...",
 )
+FAULT = Option(
+    "--fault",
+    Text("LINE"),
+    "Inject this fault instead of random ones; repeatable. A line is KIND NODES, then any of: from NODES, "
+    "to NODES, by AMOUNT, at TIME, for TIME, every TIME. See `fencepost faults`.",
+    multiple=True,
+)
 SCHEDULE = Option(
     "--schedule --scenario schedule",
     FileOrName(completion.schedules),
@@ -342,6 +349,9 @@ VERDICT = (STRICT, STORE, JUNIT, VERBOSE, JSON)
 
 RUN_DIR = click.argument("run_dir", metavar="[RUN_DIR]", type=FileOrName(completion.run_directories), required=False)
 STORE_OF_RUN = STORE.here("Without RUN_DIR, its latest run is used.")
+KAFKA_HOME_OF_RUN = Option(
+    "--kafka-home", PATH, "For a run of whole Kafka in virtual time: its distribution or source tree.", "KAFKA_HOME"
+)
 HISTORY_FORMAT = (
     Option("--format", Name("name", completion.formats, "edn"), "The history's format.", "detected"),
     Option("--field", Text("THEIRS=OURS"), "Rename a field (Payload=value) or ignore it (Id=ignore).", multiple=True),
@@ -452,13 +462,7 @@ SIMULATED_RUN = (
         "cluster survives, and checks the rules that must still hold.",
         metavar="all|general|core|beyond|KIND,...",
     ),
-    Option(
-        "--fault",
-        Text("LINE"),
-        "Inject this fault instead of random ones; repeatable. A line is KIND NODES, then any of: from NODES, "
-        "to NODES, by AMOUNT, at TIME, for TIME, every TIME. See `fencepost faults`.",
-        multiple=True,
-    ),
+    FAULT,
     SCHEDULE.here("A stored run is repeated."),
     Option("--assume", Choice(["all-input-read"]), "Let a procedure pass with untested input.", multiple=True),
     BUG,

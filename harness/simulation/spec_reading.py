@@ -39,6 +39,11 @@ _LIST_OR_NULL = or_null(LIST).described_as("a list or null")
 def spec_from_data(data: Any, where: str) -> RunSpec:
     """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
     # Only the spec of a run on real servers has a `target`: the system that it tested.
+    if isinstance(data, dict) and "target" in data and "virtual_time" in data:
+        raise InputError(
+            f"{where}: this is a run of whole Kafka, and not of the model; `fencepost replay` repeats it, and "
+            "`fencepost real kafka --schedule RUN_DIR` repeats it with other options"
+        )
     if isinstance(data, dict) and "target" in data:
         raise InputError(
             f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "

@@ -51,6 +51,7 @@ class RealJob(NamedTuple):
     has_own_servers: Fencepost starts the servers. Otherwise an interrupted run must clean up the user's cluster.
     stored_verdicts: the run is stored if it has one of them.
     shrunk_rule: the run is stored as a shrunk one if it breaks this rule.
+    is_virtual: the run is in virtual time. It needs no process of its own, and takes over the JVM of the last run.
     """
 
     make_target: Callable[[], RealTarget]
@@ -59,6 +60,7 @@ class RealJob(NamedTuple):
     store: Path
     stored_verdicts: tuple[str, ...] = ()
     shrunk_rule: str | None = None
+    is_virtual: bool = False
 
     @property
     def limit_s(self) -> float:
@@ -76,6 +78,12 @@ class RealJob(NamedTuple):
 def perform(job: RealJob) -> SeedOutcome:
     """Perform the run. If the caller is interrupted, the run ends first. Raises FencepostError if it cannot start."""
     began_s = time.monotonic()
+    outcome = _outcome(job, None) if job.is_virtual else _outcome_of_child(job)
+    outcome.wall_seconds = time.monotonic() - began_s
+    return outcome
+
+
+def _outcome_of_child(job: RealJob) -> SeedOutcome:
     with tempfile.TemporaryFile() as notes, _start(notes.fileno()) as child:
         try:
             answer, _ = child.communicate(pickle.dumps(job), job.limit_s)
@@ -90,7 +98,6 @@ def perform(job: RealJob) -> SeedOutcome:
     outcome: SeedOutcome | FencepostError = pickle.loads(answer)
     if isinstance(outcome, FencepostError):
         raise outcome
-    outcome.wall_seconds = time.monotonic() - began_s
     return outcome
 
 
@@ -159,9 +166,9 @@ class _RunError(FencepostError):
         return list(self.args)
 
 
-def _outcome(job: RealJob, notes: int) -> SeedOutcome:
+def _outcome(job: RealJob, notes: int | None) -> SeedOutcome:
     def note_folder(cluster: RealCluster, _: object) -> None:
-        if job.has_own_servers and isinstance(cluster, SandboxCluster):
+        if notes is not None and job.has_own_servers and isinstance(cluster, SandboxCluster):
             os.write(notes, bytes(cluster.sandbox.work) + b"\0")
 
     with real_run(job.make_target(), job.request, job.store, note_folder, job.stored_name) as (result, real):

@@ -1,14 +1,16 @@
-"""Gives the `Reducer` its runs on real servers. Each takes a minute, and never repeats exactly."""
+"""Gives the `Reducer` its runs on real servers. In real time each takes a minute, and never repeats exactly."""
 
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.real.campaign.one_run import RealJob, perform
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.harness.search.shrinking.reducer import Attempt, Reducer, Tried
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import parse_fault
 
 
@@ -30,15 +32,34 @@ def reducer_of(
     perform: Callable[[RealJob], SeedOutcome] = perform,
 ) -> RealReducer:
     """Return the reducer of the first rule that this job's run has broken."""
-    rule = str(failure.first_rule)
     # An outcome lists only the faults that were injected.
     faults = [parse_fault(fault, "the failure") for fault in json.loads(failure.faults or "[]")]
+    job = job._replace(request=job.request._replace(seed=failure.seed))
+    return reducer_of_faults(job, str(failure.first_rule), faults, failure.run_directory, budget_s, watch, perform)
+
+
+def reducer_of_faults(
+    job: RealJob,
+    rule: str,
+    faults: list[Fault],
+    run_directory: str | None,
+    budget_s: float,
+    watch: ProgressListener,
+    perform: Callable[[RealJob], SeedOutcome] = perform,
+) -> RealReducer:
+    """Return the reducer of a rule that this job's run has broken with these faults."""
 
     def run(attempt: Attempt) -> TriedOnServers:
         request = job.request if attempt.smaller is None else job.request._replace(faults=attempt.smaller.faults)
-        outcome = perform(job._replace(request=request, shrunk_rule=rule if attempt.is_stored else None))
-        outcome.violations = [violation for violation in outcome.violations if violation.rule == rule]
+        outcome = perform(
+            job._replace(
+                request=request._replace(repeats_passes=False), shrunk_rule=rule if attempt.is_stored else None
+            )
+        )
+        broken = outcome.violations if outcome.verdict == INVALID else []
+        outcome.violations = [violation for violation in broken if violation.rule == rule]
         violation = next(iter(outcome.violations), None)
         return TriedOnServers(violation, range(len(faults)), outcome.digest, outcome.run_directory, outcome=outcome)
 
-    return Reducer(Reduced(rule, failure.seed, len(faults), faults, failure.run_directory), run, budget_s, watch)
+    result = Reduced(rule, job.request.seed, len(faults), faults, run_directory, is_exact=job.is_virtual)
+    return Reducer(result, run, budget_s, watch)

@@ -18,7 +18,8 @@ from typing import Any, cast
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
 from fencepost.harness.real.conform.facts import Roles, holder_at, roles_in
-from fencepost.harness.real.kafka.managed.target import CLIENTS, known
+from fencepost.harness.real.kafka.managed.target import CLIENTS
+from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.real.zookeeper.servers import CONFIGURATION
 from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.simulation.spec.spec import RunSpec

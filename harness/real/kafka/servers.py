@@ -4,14 +4,18 @@ import re
 import shutil
 import uuid
 from base64 import urlsafe_b64encode
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_BROKERS
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
+from fencepost.model.configuration.effective import AS_CONFIGURED, EffectiveConfig
+from fencepost.model.configuration.known import client_fields, modelled_fields
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
 
@@ -101,6 +105,33 @@ def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) ->
         **(of_share_topic if any(name.startswith("share.coordinator.") for name in own) else {}),
         **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)},
     }
+
+
+def generator_config(
+    mode: Mode,
+    shape: Shape,
+    servers: Mapping[str, str],
+    topic_config: Mapping[str, str],
+    producer: Mapping[str, str],
+    consumer: Mapping[str, str],
+) -> EffectiveConfig:
+    """Return settings in the simulation's form, which its generators of operations and faults take."""
+    spec = RunSpec(
+        seed=0,
+        mode=mode,
+        profile=AS_CONFIGURED,
+        shape=shape,
+        topic_config=dict(topic_config),
+        properties=known(servers, modelled_fields()),
+        producer_properties=known(producer, client_fields()),
+        consumer_properties=known(consumer, client_fields()),
+    )
+    return config_of(spec)
+
+
+def known(properties: Mapping[str, str], fields: Collection[str]) -> dict[str, str]:
+    """Return the properties whose names are among `fields`."""
+    return {name: value for name, value in properties.items() if name in fields}
 
 
 def kraft_identity(cluster: RealCluster, node: int) -> dict[str, str]:

@@ -79,6 +79,11 @@ class RealCluster:
         self.gaps += reasons
         self.recovery_checked = self.recovery_checked and not reasons
 
+    @property
+    def doubts(self) -> list[str]:
+        """Why the history may not show what the servers do. The run then ends, and is UNKNOWN even with violations."""
+        return []
+
     # --- defined by the subclass --------------------------------------------------------------------------------------
 
     def host(self, node_id: int) -> ServerHost:
@@ -270,6 +275,11 @@ class RealCluster:
                     self._ended(node_id, "shutdown")
                 else:
                     self._ended(node_id, "shutdown", exit_code=host.exit_code, log_tail=self._last_messages(host))
+
+    def forget(self, nodes: Sequence[int]) -> None:
+        """Record no end of these nodes' processes, because the run is over."""
+        for node_id in nodes:
+            self._running.pop(node_id, None)
 
     def _last_messages(self, host: ServerHost) -> list[str]:
         """Return the end of the log, without the indented frames of stack traces."""

@@ -114,6 +114,8 @@ def execute(
             phases.wait_for_recovery()
         if interrupted.is_set():
             cluster.give_up(f"it was interrupted at {seconds(cluster.clock.now_us)}")
+        elif cluster.doubts:
+            cluster.recovery_checked = False
         elif not phases.is_healed:
             cluster.give_up(f"it was ended at {seconds(cluster.clock.now_us)}, before all faults were over")
     finally:
@@ -205,7 +207,7 @@ class _Phases:
 
     def _wait(self, is_over: Callable[[], bool], until_us: int) -> None:
         clock = self._clock
-        while not (is_over() or self._interrupted.is_set()) and clock.now_us < until_us:
+        while not (is_over() or self._interrupted.is_set() or self._cluster.doubts) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
             is_injecting = clock.now_us < self._duration_us and not self.is_healed
@@ -268,8 +270,17 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         recovery_checked=cluster.recovery_checked,
         repeats_final_reads=True,
     )
+    if cluster.doubts:
+        whole.doubts = cluster.doubts
     whole = with_claims(whole.updated(forced_in_header(spec.schedule)).updated(header))
     return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)
+
+
+def doubted(result: RealRunResult, why: str) -> RealRunResult:
+    """Return the result of a run whose history cannot be trusted. It is UNKNOWN."""
+    header = result.header.updated(Header(doubts=[*result.header.doubts, why]))
+    make = partial(RealRunResult, result.spec, end_us=result.end_us)
+    return finish(make, header, result.events, results=result.results)
 
 
 def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]) -> None:

@@ -6,26 +6,29 @@ runs the clients, cleans up, checks the history and stores it.
 """
 
 import shlex
+import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
+from fencepost.checkers.core.verdict import INVALID, VALID
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, store_logs
+from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, doubted, execute, store_logs
 from fencepost.harness.real.run.phases import PhaseCounts, phases_in
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.results.report.writing import report_failure
+from fencepost.harness.results.runs.replay import first_difference
 from fencepost.harness.results.runs.report import RunReport, StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US, RunSpec
@@ -41,6 +44,9 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.occurrences import occurrences
 from fencepost.nemesis.schedule.reading import parse_fault
+
+#: In virtual time, each failure is repeated, and the passes of the seeds that are multiples of this.
+_REPEATED_PASSES = 10
 
 
 class RealTarget(Protocol):
@@ -66,7 +72,7 @@ class RealTarget(Protocol):
     def secrets(self) -> Sequence[str]:
         """Values of the user's files that must not get into stored logs or messages."""
 
-    def open_cluster(self) -> AbstractContextManager[Any]:
+    def open_cluster(self, seed: int) -> AbstractContextManager[Any]:
         """Return a context with the `RealCluster`, not yet started. Its end removes the hosts."""
 
     def clients(self, cluster: Any, spec: RealRunSpec) -> Clients:
@@ -82,6 +88,17 @@ class RealTarget(Protocol):
         """Return the lines to print with the verdict, by label."""
 
 
+@runtime_checkable
+class ExactTarget(RealTarget, Protocol):
+    """A target in virtual time. Its spec decides all that happens."""
+
+    def completed(self, spec: RealRunSpec) -> RealRunSpec:
+        """Return the spec with all that a repetition needs. It is called before `clients`."""
+
+    def open_cluster(self, seed: int, is_fresh: bool = False) -> AbstractContextManager[Any]:
+        """is_fresh: the cluster shares nothing with those of earlier runs."""
+
+
 class RunRequest(NamedTuple):
     """What the user asks of a run.
 
@@ -89,6 +106,7 @@ class RunRequest(NamedTuple):
     is_one_of_many: it belongs to a campaign, which shows the progress, and needs each named kind only in some run.
     written: the spec whose workload and faults the target follows. The duration is then only a limit.
     notes: what the user must know about the schedule.
+    repeats_passes: False for an attempt of shrinking, whose pass decides nothing.
     """
 
     seed: int
@@ -99,6 +117,7 @@ class RunRequest(NamedTuple):
     is_one_of_many: bool = False
     written: RunSpec | None = None
     notes: tuple[str, ...] = ()
+    repeats_passes: bool = True
 
 
 class RealReport(NamedTuple):
@@ -172,7 +191,13 @@ def real_run(
     Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
     left: list[str] = []
-    with interruptible(), target.open_cluster() as cluster, ExitStack() as at_the_end:
+    # A worker of a campaign leaves signals to its parent, unless it has real processes to clean up.
+    is_worker = request.is_one_of_many and isinstance(target, ExactTarget)
+    with (
+        nullcontext() if is_worker else interruptible(),
+        target.open_cluster(request.seed) as cluster,
+        ExitStack() as at_the_end,
+    ):
         cluster.secrets = target.secrets
         # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: warn_unstored((*cluster.warnings, *left)))
@@ -186,12 +211,13 @@ def real_run(
         faults = occurrences(faults, partial(Stream, seed), duration_us)
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
         spec = replace(spec, written=request.written and replace(request.written, seed=seed))
+        spec = target.completed(spec) if isinstance(target, ExactTarget) else spec
         announce(cluster, spec)
         with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
             _start(cluster, clients, target.secrets)
-            with deferred() as interrupted:
+            with nullcontext(threading.Event()) if is_worker else deferred() as interrupted:
                 try:
                     execute(cluster, clients, spec, target.recovery_us, watch, interrupted)
                 finally:
@@ -201,6 +227,11 @@ def real_run(
             named = named_kinds(request.selection) if request.faults is None and not request.is_one_of_many else []
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)
+            is_failure = result.verdict == INVALID and stored_name(result) is not None
+            is_sampled = result.verdict == VALID and seed % _REPEATED_PASSES == 0 and request.repeats_passes
+            if isinstance(target, ExactTarget) and (is_failure or is_sampled) and not interrupted.is_set():
+                watch.begin("repeating the run in a fresh JVM")
+                result = _confirmed(target, result)
         report = _stored(target, cluster, result, store, stored_name(result))
         yield (
             result,
@@ -209,6 +240,24 @@ def real_run(
             ),
         )
     warn_unstored([report.unstored, "interrupted" if interrupted.is_set() else None])
+
+
+def repeated(target: ExactTarget, spec: RealRunSpec, watch: ProgressListener = NO_PROGRESS) -> list[Event]:
+    """Perform a run in a fresh JVM, and return its events without checking them. Raises InputError."""
+    with target.open_cluster(spec.seed, is_fresh=True) as cluster:
+        clients = target.clients(cluster, target.completed(spec))
+        watch.begin("starting the servers")
+        _start(cluster, clients, target.secrets)
+        execute(cluster, clients, spec, target.recovery_us, watch, threading.Event())
+        return list(cluster.recorder.events)
+
+
+def _confirmed(target: ExactTarget, result: RealRunResult) -> RealRunResult:
+    """Return the result if the run repeats. Otherwise something that the runtime does not control has decided it."""
+    difference = first_difference(list(result.events), repeated(target, result.spec))
+    if difference is None:
+        return result
+    return doubted(result, f"the run is not deterministic: in a fresh JVM, it differs from event {difference} on")
 
 
 def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> None:

@@ -127,6 +127,6 @@ class SandboxTarget:
         raise NotImplementedError
 
     @contextmanager
-    def open_cluster(self) -> Iterator[SandboxCluster]:
+    def open_cluster(self, seed: int) -> Iterator[SandboxCluster]:
         with self.sandbox() as sandbox:
             yield self.cluster(sandbox, WallClock())

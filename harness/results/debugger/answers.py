@@ -15,6 +15,7 @@ from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.results.debugger.handlers import handlers_of
 from fencepost.harness.results.debugger.positions import Position, Positions, has_words
+from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.views import print_messages
 from fencepost.harness.results.debugger.what_if import WhatIfResult
@@ -44,7 +45,7 @@ _HOSTED = ("partitions", "groups", "transactions")
 class Answers:
     """Prints the answers to queries about one run."""
 
-    def __init__(self, run: StoredRun, printer: Printer, positions: Positions) -> None:
+    def __init__(self, run: RecordedRun, printer: Printer, positions: Positions) -> None:
         self._run = run
         self._printer = printer
         self._positions = positions
@@ -63,6 +64,10 @@ class Answers:
             screen.show()
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline
+        if not isinstance(self._run, StoredRun):
+            self._printer.line("  the history has no messages; the servers' logs are in the run's folder logs", hang=2)
+            return
+        if violation is not None:
             self._printer.line(("  step by step, latest first", "bold"))
         causes = self._positions.causes.chain(at)
         first = next(causes, None)
@@ -80,7 +85,7 @@ class Answers:
         self._printer.line((f"{number}. ", "bold"), step.words, hang=3)
         for remark in step.remarks:
             self._printer.line((f"   {remark}", "dim"), hang=5)
-        if at is not None and step.kind in ("event", "contrary"):
+        if at is not None and step.kind in ("event", "contrary") and isinstance(self._run, StoredRun):
             is_sent = isinstance(at, Message) and (at.destination, at.read_us) != (step.node, step.time_us)
             handlers = handlers_of(self._run, at, is_sent)
             self._printer.listed(
@@ -137,7 +142,7 @@ class Answers:
             self._printer.line(
                 f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._history_index)}", hang=18
             )
-        for index, fault in enumerate(self._run.spec.schedule):
+        for index, fault in enumerate(self._run.schedule):
             if index not in injected:
                 self._printer.line(f"  {index:>3}  {fault.kind} was never injected")
 

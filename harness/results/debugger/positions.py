@@ -15,6 +15,7 @@ from fencepost.harness.results.analysis.causes.messages import is_for_zookeeper
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.kafka_names import api_of
 from fencepost.harness.results.analysis.sentences import event_sentence, message_sentence
+from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.violations.explanation import Step
 from fencepost.histories import vocabulary as ev
@@ -50,17 +51,37 @@ class Position(NamedTuple):
     at: Event | Message | None = None
 
 
+class _StepsOfEvents:
+    """Stands in for the trace of a run that is not simulated. Each event is a step of its own."""
+
+    def __init__(self, events: Sequence[Event]) -> None:
+        self._events = events
+
+    def step_of(self, event: int) -> int:
+        return event
+
+    def events_of(self, step: int) -> range:
+        return range(step, step + 1)
+
+    def last_step(self, time_us: int) -> int:
+        return bisect_right(self._events, time_us, key=lambda event: event.time_us) - 1
+
+    def time_us(self, step: int) -> int:
+        return self._events[step].time_us
+
+
 class Positions:
     """Finds the debugger's positions in one run: by time, by event, or by searching forwards and back."""
 
-    def __init__(self, run: StoredRun) -> None:
+    def __init__(self, run: RecordedRun) -> None:
+        trace = run.trace if isinstance(run, StoredRun) else None
         self._events: Sequence[Event] = run.events
-        self.messages = run.trace.messages
-        self._trace = run.trace
-        self.causes = Causes(run.header, run.events, run.trace)
+        self.messages = [] if trace is None else trace.messages
+        self._trace = trace or _StepsOfEvents(run.events)
+        self.causes = Causes(run.header, run.events, trace)
         self.history_index = self.causes.history_index
         #: The messages that arrived, in the order of arrival.
-        arrived = (message for message in run.trace.messages if message.arrived_step is not None)
+        arrived = (message for message in self.messages if message.arrived_step is not None)
         self.arrivals: list[Message] = sorted(arrived, key=lambda message: message.arrived_step or 0)
         self._arrival_steps = [message.arrived_step or 0 for message in self.arrivals]
 

@@ -10,15 +10,18 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
+from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
 from fencepost.harness.results.debugger.kafka_tools import TOOLS, group_ids, run_tool
 from fencepost.harness.results.debugger.metadata import MetadataViews
 from fencepost.harness.results.debugger.positions import KINDS, MESSAGE, Position, Positions
+from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.results.debugger.what_if import with_setting, without_fault
+from fencepost.harness.results.terminal.replay_output import print_nodes
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -38,6 +41,8 @@ _CAUSES = 6
 _EVENTS = 5
 #: The width of the usage column in `help`.
 _USAGE = 34
+#: The commands that need no replay of the model, and so work for a run on real servers.
+_OF_HISTORY = ("next", "back", "goto", "why", "show", "step", "events", "faults", "help", "quit")
 _MOMENTS = ("violation", "start", "end")
 
 
@@ -61,7 +66,7 @@ class Session:
     """
 
     def __init__(
-        self, run: StoredRun, printer: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
+        self, run: RecordedRun, printer: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
     ) -> None:
         self.run = run
         self.is_over = False
@@ -120,6 +125,9 @@ class Session:
             "help": Command("", "show this list", self._help),
             "quit": Command("", "leave the debugger", self._quit),
         }
+        if not isinstance(run, StoredRun):
+            self.commands = {name: self.commands[name] for name in _OF_HISTORY}
+            self.commands["show"] = Command("", "show what the history tells of each server", self._show_known)
 
     def begin(self) -> None:
         """Print a summary of the run, and go to the violation that is explained, if any."""
@@ -128,9 +136,9 @@ class Session:
         self._printer.listed("note", run.notes, style="yellow")
         self._printer.line(
             (str(run.run_directory), "bold"),
-            f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
+            f"  {run.header.mode} seed {run.header.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
             (f"{run.verdict.upper()}  {broken_rules}".rstrip(), "" if run.verdict == "valid" else "bold red"),
-            changed_words(run.spec.plugins, run.spec.kafka_code),
+            changed_words(run.spec.plugins, run.spec.kafka_code) if isinstance(run, StoredRun) else "",
             hang=2,
         )
         if broken_rules:
@@ -177,6 +185,8 @@ class Session:
         if not words:
             return self.commands
         name = self._command_name(words[0])
+        if not isinstance(self.run, StoredRun):
+            return {"next": [*KINDS], "back": [*KINDS], "goto": [*_MOMENTS]}.get(name or "", [])
         ids = dict.fromkeys(transaction.transactional_id for transaction in coordinated(self._now()))
         things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
         if name in ("next", "back"):
@@ -268,9 +278,18 @@ class Session:
 
     # --- queries ------------------------------------------------------------------------------------------------------
 
+    @property
+    def _simulated(self) -> StoredRun:
+        assert isinstance(self.run, StoredRun), "see _OF_HISTORY"
+        return self.run
+
+    def _show_known(self, words: Sequence[str]) -> None:
+        header = self.run.header
+        print_nodes(self._printer, header, state_at(header, self.run.events[: self.position.events]))
+
     def _now(self) -> ClusterState:
         if self._state is None:
-            self._state = self.run.at(self.position.time_us)
+            self._state = self._simulated.at(self.position.time_us)
         return self._state
 
     def _nodes(self) -> dict[str, int]:
@@ -382,9 +401,9 @@ class Session:
             self._compare(words)
             return
         first, *rest = words
-        before = self.run.at(self._moment(first).time_us)
+        before = self._simulated.at(self._moment(first).time_us)
         has_second_time = bool(rest) and (rest[0] in _MOMENTS or rest[0][:1] in "#0123456789")
-        after = self.run.at(self._moment(rest.pop(0)).time_us) if has_second_time else self._now()
+        after = self._simulated.at(self._moment(rest.pop(0)).time_us) if has_second_time else self._now()
         self._answers.diff(before, after, rest)
 
     def _run_tool(self, tool: str, words: Sequence[str]) -> None:
@@ -394,13 +413,13 @@ class Session:
     def _what_if(self, words: Sequence[str]) -> None:
         text, time_us = " ".join(words), self.position.time_us
         name, equals, value = text.partition("=")
-        faults = self.run.spec.schedule
+        faults = self._simulated.spec.schedule
         names_fault = len(words) == 2 and words[0] == "without" and words[1].isdecimal()
         with self._watching() as watch:
             if equals:
-                outcome = with_setting(self.run, time_us, name.strip(), value.strip(), watch)
+                outcome = with_setting(self._simulated, time_us, name.strip(), value.strip(), watch)
             elif names_fault and (number := int(words[1])) < len(faults):
-                outcome = without_fault(self.run, time_us, number, watch)
+                outcome = without_fault(self._simulated, time_us, number, watch)
                 text = f"without fault {number} ({faults[number].kind})"
             else:
                 raise InputError(

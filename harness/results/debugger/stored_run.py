@@ -13,11 +13,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.kafka_code.choice import other_build
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
-from fencepost.harness.results.runs.loading import load_run
+from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.runs.replay import (
     SAME,
     SINCE,
@@ -37,14 +36,13 @@ from fencepost.harness.simulation.execution.plugin_use import acts_during_run
 from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.event import Event
-from fencepost.histories.text.durations import read_duration
+from fencepost.nemesis.core.faults import Fault
 
 #: The interval of virtual time at which a checkpoint is considered.
 _SLICE_US = 100_000
 
 
-class StoredRun:
+class StoredRun(RecordedRun):
     """A stored run that can be inspected at any time. `open_run` creates it.
 
     spec: the run's configuration.
@@ -59,22 +57,16 @@ class StoredRun:
     def __init__(
         self, run_directory: Path, watch: ProgressListener, plugins: Sequence[Plugin] = (), kafka_code: Any = None
     ) -> None:
-        watch.begin(f"reading {run_directory}")
-        loaded = load_run(run_directory)
-        report, history = loaded.report, loaded.history
-        self.run_directory = run_directory
+        super().__init__(run_directory, watch)
+        report, history = self._loaded.report, self._loaded.history
         self.spec: RunSpec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code)
         code = self.spec.kafka_code
-        self.notes: list[str] = [
-            *history.notes,
+        self.notes += [
             *other_code(report.plugins, plugins),
             *other_build(report.kafka_code, code),
         ]
         if report.crash is not None:
             self.notes.append(f"the model crashed at the end of this run: {report.crash.error}")
-        self.verdict: Verdict = loaded.verdict
-        self.reported = report.violations
-        self.violations = [violation.to_data() for violation in self.reported]
         self.has_application = report.application is not None
         #: The simulator raised an exception in the stored run, so the same is expected of each replay.
         self._crashes = report.crash is not None
@@ -82,7 +74,7 @@ class StoredRun:
         try:
             execution = stored_execution(run_directory, report, plugins, code)
             self.header = execution.header
-            self.events: Sequence[Event] = execution.recorder.events
+            self.events = execution.recorder.events
             self.checkpoints = Checkpoints()
             self.trace = Trace.of(execution)
             self._run_whole(execution, report, watch)
@@ -93,7 +85,7 @@ class StoredRun:
                 f"{run_directory}: {SINCE[model]}, and this version cannot run it again: "
                 f"{type(error).__name__}: {error}"
             ) from None
-        self.end_us: int = execution.cluster.now_us
+        self.end_us = execution.cluster.now_us
         difference = first_difference(history.events, list(self.events))
         # If the stored history was cut short, the replay may go on beyond its end.
         if difference is not None and (history.finished or difference < len(history.events)):
@@ -114,6 +106,11 @@ class StoredRun:
         add_state_differences(
             self.reported, self.events, lambda: stored_execution(run_directory, report, plugins, code)
         )
+
+    @property
+    def schedule(self) -> Sequence[Fault]:
+        """The run's faults."""
+        return self.spec.schedule
 
     def _blame_plugins(self, report: RunReport, plugins: Sequence[Plugin]) -> None:
         """Raise InputError if the plugins explain why the replay differs."""
@@ -152,15 +149,6 @@ class StoredRun:
             if not self._crashes:
                 raise
         return ClusterState(execution)
-
-    def time_us(self, when: str | int) -> int:
-        """Convert an argument of `at` to microseconds, limited to the run's duration."""
-        if when == "violation":
-            if not self.violations:
-                raise InputError(f"{self.run_directory}: this run has no violation; give a time, such as 12.5s")
-            return self.reported[0].time_us
-        time_us = when if isinstance(when, int) else read_duration(when)
-        return max(0, min(time_us, self.end_us))
 
 
 def open_run(

@@ -159,6 +159,12 @@ def stored_execution(
     return WireExecution.replaying(read_recording(run_directory / RECORDING))
 
 
+def is_of_real_servers(run_directory: Path) -> bool:
+    """Return whether `fencepost real` has stored the run. Raises InputError."""
+    data = read_json(run_file(run_directory, SPEC))
+    return isinstance(data, dict) and "target" in data
+
+
 def is_virtual(run_directory: Path) -> bool:
     """Return whether a stored run is that of an application in virtual time. Raises InputError."""
     about = stored_report(run_directory).application if (run_directory / RESULTS).is_file() else None
@@ -178,10 +184,11 @@ def replay(
     again: RunResult | None = None,
     plugins: Sequence[Plugin] = (),
     kafka_code: KafkaCode | None = None,
+    repeated: Sequence[Event] | None = None,
 ) -> Replay:
     """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
 
-    again: the run to compare it with instead.
+    again: the run to compare it with instead. repeated: the same for a run that was not checked.
     """
     read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
@@ -190,7 +197,9 @@ def replay(
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None
     try:
-        if again is None:
+        if repeated is not None:
+            events = list(repeated)
+        elif again is None:
             execution = stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch)
             spec, events = execution.spec, _run(execution, report)
         else:
@@ -255,12 +264,12 @@ def moment(
     """Run a stored spec up to a moment, and return the state of every node.
 
     time_us: the moment; None means the first violation.
-    at: the moment as the user wrote it. If the model has changed and the replay differs, the state comes from the
-        stored history.
+    at: the moment as the user wrote it. If the model has changed and the replay differs, or the servers were real,
+        the state comes from the stored history.
     Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
     """
     report = stored_report(run_directory)
-    why = f"at {at}"
+    why, is_real = f"at {at}", is_of_real_servers(run_directory)
     if time_us is None:
         violations = report.violations
         if not violations:
@@ -268,7 +277,7 @@ def moment(
         time_us = violations[0].time_us
         why = f"at the first violation: {violations[0].rule}: {violations[0].message}"
     why += changed_words(plugins, kafka_code or report.kafka_code)
-    if model_of(report) == SAME:
+    if model_of(report) == SAME and not is_real:
         return _replayed_moment(
             stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch, time_us), time_us, why
         )

@@ -19,6 +19,7 @@ from fencepost.harness.results.violations.order import rules
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
+from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -136,12 +137,22 @@ def print_moment(moment: "Moment") -> None:
     page = Printer()
     names = NodeNames(moment.header)
     page.line((f"{seconds(moment.time_us)}", "bold"), f"  {moment.why}", hang=2)
-    if not moment.is_replayed:
+    if not moment.is_replayed and moment.header.target is None:
         page.line(
             "the model has changed and the replay differs; this state comes from the stored history:", style="yellow"
         )
+    print_nodes(page, moment.header, moment.state)
+    page.line()
+    page.line("last events")
+    for line in numbered_lines(moment.last_events, names):
+        page.line(f"  {line}", hang=24)
+
+
+def print_nodes(page: Printer, header: Header, cluster: dict[str, Any]) -> None:
+    """Print the state of each node, and a table of the replicas."""
+    names = NodeNames(header)
     rows: list[tuple[str, ...]] = []
-    for node_id, node in moment.state["nodes"].items():
+    for node_id, node in cluster["nodes"].items():
         name = names(int(node_id))
         if node.get("paused"):
             process = "paused"
@@ -165,7 +176,3 @@ def print_moment(moment: "Moment") -> None:
     if rows:
         page.line()
         page.table(("partition", "node", *(fact.replace("_", " ") for fact in _PARTITION_FACTS)), sorted(rows))
-    page.line()
-    page.line("last events")
-    for line in numbered_lines(moment.last_events, names):
-        page.line(f"  {line}", hang=24)

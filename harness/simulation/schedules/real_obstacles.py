@@ -66,6 +66,14 @@ _FIELDS: Mapping[str, tuple[str, ...]] = {
     "elect-leader": ("key", "election_type"),
     "reassign": ("key", "replicas"),
 }
+_ACL = ("key", "principal", "operation", "permission")
+#: The same for Java's clients, in virtual time.
+_FIELDS_IN_JAVA: Mapping[str, tuple[str, ...]] = {
+    **_FIELDS,
+    "produce": (*_FIELDS["produce"], "retries"),
+    "create-acl": _ACL,
+    "delete-acl": _ACL,
+}
 #: These say when and how often an operation runs. The real run takes that from the simulation.
 _TIMING = ("f", "at_us", "client", "asked", "quiet", "pause_us", "retry", "repeat_until_us")
 #: The settings that real clients obey. Each operation has its own `acks` and idempotence.
@@ -96,12 +104,15 @@ _LEAST_TIMEOUT_US = 1_000_000
 _STOPS_CLIENTS = ("process", "clock", "disk")
 
 
-def real_obstacles(spec: RunSpec) -> list[str]:
-    """Return the name of each part of a spec with a workload that real brokers cannot follow."""
-    if spec.mode != "kraft":
+def real_obstacles(spec: RunSpec, is_virtual: bool = False) -> list[str]:
+    """Return the name of each part of a spec with a workload that real brokers cannot follow.
+
+    is_virtual: they run in virtual time, with Java's clients.
+    """
+    if spec.mode != "kraft" and not (is_virtual and spec.mode == "zk"):
         return [f"the mode {spec.mode}"]
-    found = [*_of_cluster(spec), *_of_faults(spec), *_of_operations(spec), *_of_clients(spec), *_of_settings(spec)]
-    return list(dict.fromkeys(found))
+    found = [*_of_cluster(spec), *_of_faults(spec, is_virtual), *_of_operations(spec, is_virtual), *_of_clients(spec)]
+    return list(dict.fromkeys([*found, *_of_settings(spec, is_virtual)]))
 
 
 def stretch_factor(spec: RunSpec) -> int:
@@ -130,16 +141,20 @@ def _of_cluster(spec: RunSpec) -> Iterator[str]:
     return (name for name, is_used in parts.items() if is_used)
 
 
-def _of_faults(spec: RunSpec) -> Iterator[str]:
+def _of_faults(spec: RunSpec, is_virtual: bool) -> Iterator[str]:
     for fault in spec.schedule:
         kind = KINDS.get(fault.kind)
         if kind is None or fault.kind in NOT_ON_SERVERS or fault.kind in NOT_ON_BROKERS:
             yield f"the fault {fault.kind}"
-        elif kind.plane in _STOPS_CLIENTS and (
-            fault.others == "clients"
-            or any(
-                target.get("role") == "client" or target.get("id") in spec.shape.client_ids()
-                for target in members(fault.target)
+        elif (
+            not is_virtual
+            and kind.plane in _STOPS_CLIENTS
+            and (
+                fault.others == "clients"
+                or any(
+                    target.get("role") == "client" or target.get("id") in spec.shape.client_ids()
+                    for target in members(fault.target)
+                )
             )
         ):
             yield f"the fault {fault.kind} of a client"
@@ -148,15 +163,16 @@ def _of_faults(spec: RunSpec) -> Iterator[str]:
                 yield f"{name} {trigger.point}"
 
 
-def _of_operations(spec: RunSpec) -> Iterator[str]:
+def _of_operations(spec: RunSpec, is_virtual: bool) -> Iterator[str]:
+    fields = _FIELDS_IN_JAVA if is_virtual else _FIELDS
     for operation in spec.operations:
-        if operation.f not in _FIELDS:
+        if operation.f not in fields:
             yield f"the operation {operation.f}"
             continue
-        for name, value in vars(operation.without(*_TIMING, *_FIELDS[operation.f])).items():
+        for name, value in vars(operation.without(*_TIMING, *fields[operation.f])).items():
             if value != getattr(Op, name):
                 yield f"the field {name} of {operation.f}"
-        if 0 < operation.timeout_us * stretch_factor(spec) < _LEAST_TIMEOUT_US:
+        if not is_virtual and 0 < operation.timeout_us * stretch_factor(spec) < _LEAST_TIMEOUT_US:
             yield f"a transaction timeout below {_LEAST_TIMEOUT_US // stretch_factor(spec) // 1_000} ms"
         for step in operation.steps:
             if isinstance(step, SendOffset):
@@ -178,15 +194,16 @@ def _of_clients(spec: RunSpec) -> Iterator[str]:
             yield f"several isolation levels in client {client}"
 
 
-def _of_settings(spec: RunSpec) -> Iterator[str]:
+def _of_settings(spec: RunSpec, is_virtual: bool) -> Iterator[str]:
     """A setting that only repeats the value which the run would have without it is no obstacle."""
     named = {name: value for name, value in spec.properties.items() if name == KAFKA_VERSION}
-    usual = config_of(RunSpec(seed=0, profile=spec.profile, properties=named)).properties | CLIENT_PROTOCOL
+    usual = config_of(RunSpec(seed=0, mode=spec.mode, profile=spec.profile, properties=named)).properties
+    usual = usual if is_virtual else usual | CLIENT_PROTOCOL
     of_brokers = definitions("broker", spec.release.name if spec.release else RELEASES[-1])
     for given in (spec.properties, spec.producer_properties, spec.consumer_properties):
         for name, value in given.items():
             if name in client_fields():
-                is_obeyed = name in _OF_CLIENTS
+                is_obeyed = name not in CLIENT_PROTOCOL if is_virtual else name in _OF_CLIENTS
             else:
                 is_obeyed = name in _TRANSLATED or (name in of_brokers and not name.startswith(UNUSED_FEATURES))
             if not is_obeyed and value != usual.get(name):

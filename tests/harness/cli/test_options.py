@@ -13,7 +13,8 @@ import pytest
 from command_line import Command, in_process, spec_of
 
 from fencepost.harness.cli.commands.real import command as real
-from fencepost.harness.cli.commands.real.kafka import class_path_for, kafka
+from fencepost.harness.cli.commands.real.kafka import kafka
+from fencepost.harness.cli.commands.real.servers import class_path_for
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.real.run.lifecycle import requested
 from fencepost.harness.run_options.given import ClusterOptions

@@ -10,7 +10,7 @@ from dataclasses import replace
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.real.command import require_packages
-from fencepost.harness.cli.commands.real.kafka import class_path_for
+from fencepost.harness.cli.commands.real.servers import class_path_for
 from fencepost.harness.cli.options import refuse
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault

@@ -20,7 +20,7 @@ from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.real.campaign.one_run import RealJob
 from fencepost.harness.real.campaign.shrinking import RealReducer, reducer_of
 from fencepost.harness.real.campaign.subject import RealSubject
-from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
+from fencepost.harness.real.run.lifecycle import ExactTarget, RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
@@ -37,7 +37,8 @@ def run_and_print(
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     target = make_target()
     # As one of many, a run need not inject every kind of fault that --faults names. The campaign as a whole must.
-    job = RealJob(make_target, starts_servers, request._replace(is_one_of_many=True), options.store)
+    request, is_virtual = request._replace(is_one_of_many=True), isinstance(target, ExactTarget)
+    job = RealJob(make_target, starts_servers, request, options.store, is_virtual=is_virtual)
     class_paths = [path for name in ("class_path", "upgrade") if (path := make_target.keywords.get(name))]
     subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths)
     shared = replace(options, first=request.seed)

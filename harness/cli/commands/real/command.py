@@ -8,7 +8,7 @@ that the options ask for, and prints the verdict.
 import shlex
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import partial
 from importlib.util import find_spec
 from itertools import pairwise
@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "unpause")
 _PLACEHOLDER = "YOUR_COMMAND"
+#: When a fault begins that is a line without a time. By then the topics exist, and the clients work.
+_READY = "8s"
 #: The options of all `real` commands.
 REAL_RUN = (
     shared.DURATION.here(unset="as long as the schedule, or 30s"),
@@ -133,16 +135,23 @@ def require_packages(*packages: str) -> None:
             raise InputError(f"this command needs {package}, which is not installed; {install_hint('real')}")
 
 
-def request_of(options: WorkloadOptions) -> "RunRequest":
-    """Return what the options of `REAL_RUN` ask of a run. Raises InputError."""
+def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> "RunRequest":
+    """Return what the options of `REAL_RUN` ask of a run. Raises InputError.
+
+    lines: the values of --fault.
+    """
     from fencepost.harness.real.run.lifecycle import requested
     from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
+    from fencepost.harness.simulation.schedules.schedule_file import given_schedule, schedule_of
 
     check_store(options.store)
+    schedule = None
     if options.schedule is not None:
         shared.refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
-    schedule = given_schedule(options.schedule) if options.schedule else None
+        schedule = given_schedule(options.schedule, lines=lines, ready=_READY)
+    elif lines:
+        shared.refuse(["faults"], "cannot be used with --fault, which lists all faults; use one of them")
+        schedule = schedule_of(list(lines), "--fault", ready=_READY)
     remark(*schedule.notes if schedule else ())
     request = requested(schedule, options.seed, options.duration)
     return request._replace(selection=options.faults, excuses=not options.no_excuses)
@@ -184,7 +193,7 @@ def stored_setup() -> dict[str, Any]:
     from fencepost.harness.real.run.spec import setup_name
 
     context, setup = click.get_current_context(), dict[str, Any]()
-    of_run = {option.name for option in (*REAL_RUN, *REAL_CAMPAIGN)} - {shared.STRICT.name}
+    of_run = {option.name for option in (*REAL_RUN, shared.FAULT, *REAL_CAMPAIGN)} - {shared.STRICT.name}
     for option in typed_parameters(context.params.keys() - of_run):
         name, value = setup_name(option.opts[0]), context.params[str(option.name)]
         if isinstance(value, tuple):

@@ -26,6 +26,13 @@ from fencepost.harness.cli.commands.real.command import (
     run_and_report,
     stored_setup,
 )
+from fencepost.harness.cli.commands.real.servers import (
+    RELEASES,
+    RealKafkaOptions,
+    class_path_for,
+    described_cluster,
+    with_patch,
+)
 from fencepost.harness.cli.commands.real.stored_setup import RealCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -33,7 +40,7 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
-from fencepost.harness.run_options.given import ClusterOptions, SearchOptions, WorkloadOptions, reads
+from fencepost.harness.run_options.given import reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -44,8 +51,6 @@ if TYPE_CHECKING:
     from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
     from fencepost.harness.run_options.configuration_files import Configuration
 
-#: The default release for each mode.
-_RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
 _FLAWS = (
     "late-end-txn",
     "unreplicated-decision",
@@ -58,6 +63,7 @@ _FLAWS = (
 )
 #: The only options that --flaw takes.
 _OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
+_NOT_IN_VIRTUAL_TIME = ("scenario", "upgrade_to", "bootstrap_server", "command_config", *COMMANDS)
 #: The options for a cluster that Fencepost starts.
 _MANAGED = (
     shared.STEADY_MODE,
@@ -68,7 +74,7 @@ _MANAGED = (
         "--kafka-version",
         Text("VERSION"),
         "The release, from Maven Central.",
-        "{kraft}; on ZooKeeper {zk}".format(**_RELEASES),
+        "{kraft}; on ZooKeeper {zk}".format(**RELEASES),
     ),
     Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
     Option(
@@ -96,22 +102,15 @@ class _KafkaCommand(RealCommand):
         return super().parse_args(ctx, args)
 
 
-class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
-    upgrade_to: str | None = None
-    rate: int
-    scenario: str | None = None
-    control: bool
-    kill: str | None = None
-    stop: str | None = None
-    start: str | None = None
-    pause: str | None = None
-    unpause: str | None = None
-
-
 @click.command(
     cls=_KafkaCommand,
-    first=("kafka-version", "combined", "duration", "faults"),
+    first=("virtual-time", "kafka-version", "duration", "fault", "faults"),
     short_help="Test a Kafka cluster.",
+)
+@Option(
+    "--virtual-time",
+    FLAG,
+    "Run the servers and Java's clients in one JVM, in virtual time. Such a run replays exactly. It needs JDK 25.",
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, in addition to the random operations.", default=100)
@@ -129,13 +128,14 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions):
 @Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
 @Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
 @Option("--unpause", Text("COMMAND"), "Your command that resumes a paused broker.")
-@declared(*(_SCHEDULE if option is shared.SCHEDULE else option for option in REAL_RUN), *REAL_CAMPAIGN)
+@declared(*(_SCHEDULE if option is shared.SCHEDULE else option for option in REAL_RUN), shared.FAULT, *REAL_CAMPAIGN)
 @reads(RealKafkaOptions)
 def kafka(options: RealKafkaOptions) -> int:
     """Test a real Kafka cluster under faults.
 
     \b
-    fencepost real kafka --duration 2m
+    fencepost real kafka --virtual-time --runs 20
+    fencepost real kafka --fault "kill leader orders-0 for 10s"
     fencepost real kafka --runs 10 --until-failure
     fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
     fencepost real kafka --workload transactions
@@ -146,14 +146,22 @@ def kafka(options: RealKafkaOptions) -> int:
     Acknowledged records must survive, in one order. Commits, settings and topics must survive, too. After the faults,
     all clients must be served again.
     """
-    require_packages("kafka-python", "kio", "kazoo")
+    if options.virtual_time:
+        refuse(_NOT_IN_VIRTUAL_TIME, "cannot be used with --virtual-time")
+    else:
+        require_packages("kafka-python", "kio", "kazoo")
     if options.scenario is not None:
         return _reproduce(options.scenario, options)
     refuse(["control"], "use it with --flaw")
     is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
     if not is_campaign:
         refuse([option.name for option in REAL_CAMPAIGN], "use it with --runs or --time-limit")
-    make_target, request = _planned(options)
+    if options.virtual_time:
+        from fencepost.harness.cli.commands.real.virtual import planned_in_virtual_time
+
+        make_target, request = planned_in_virtual_time(options)
+    else:
+        make_target, request = _planned(options)
     if not is_campaign:
         return run_and_report(make_target(), options, request)
     from fencepost.harness.cli.commands.real.campaign import run_and_print
@@ -183,7 +191,7 @@ def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
         options = replace(options, duration=duration_us)
     else:
         make_target = _existing(options, options.bootstrap_server)
-    return make_target, request_of(options)._replace(notes=notes)
+    return make_target, request_of(options, options.fault)._replace(notes=notes)
 
 
 def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[partial[Any], RunRequest]":
@@ -199,11 +207,11 @@ def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[p
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
     refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
     check_store(options.store)
-    spec, unmodelled = schedule.spec(as_simulated(options))
+    spec, unmodelled = schedule.spec(as_simulated(options, options.fault))
     if spec.release is not None and not (options.kafka_version or options.kafka_home or os.environ.get("KAFKA_HOME")):
         options = replace(options, kafka_version=exact_release(spec))
     if options.kafka_version is not None:
-        schedule.on_release(spec, _with_patch(options.kafka_version))  # only to refuse it before a download
+        schedule.on_release(spec, with_patch(options.kafka_version))  # only to refuse it before a download
     class_path = class_path_for(options, "kraft")
     spec = schedule.on_release(spec, release_of(class_path))
     require_librdkafka()
@@ -220,25 +228,9 @@ def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
     from fencepost.harness.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
-    from fencepost.harness.run_options.configuration_files import (
-        describe_cluster,
-        mode_of,
-        read_configuration,
-        shape_of,
-    )
-    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
-    description, schedule = describe_cluster(options), options.schedule
-    options = replace(options, mode=_mode_of_release(options))
-    mode = mode_of(options, description, given_schedule(schedule) if schedule else None)
-    if mode not in _RELEASES:
-        raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
-    release = options.kafka_version or _RELEASES[mode]
-    given = read_configuration(replace(options, kafka_version=release), description, mode)
-    if description.topics:
-        raise InputError(f"{description.topics[0].origin}: a real run has its own topics; use --topic-config")
-    shape = replace(shape_of(options, mode, given, options.clients), own_broker_ids=(), own_controller_ids=())
+    mode, shape, given = described_cluster(options)
     producer, choice = _clients(options, given)
     own = {name: item.value for name, item in given.cluster.given.items.items()}  # the user's broker settings
     topics = {name: item.value for name, item in given.topics.items.items()}
@@ -247,7 +239,7 @@ def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
     choice.check_release(release_of(class_path))
     setup = stored_setup() | ({"mode": mode} if mode == "zk" else {})  # the stored schedule names no mode
     upgrade = options.upgrade_to and _upgrade(options.upgrade_to, mode, class_path)
-    if upgrade and schedule is None and options.duration is None:
+    if upgrade and options.schedule is None and not options.fault and options.duration is None:
         # On ZooKeeper each broker restarts twice: for the new code, and for the new inter.broker.protocol.version.
         restarts = 2 * shape.brokers if mode == "zk" else len({*shape.broker_ids(), *shape.controller_ids()})
         options = replace(options, duration=(restarts + 2) * _UPGRADE_STEP_US)
@@ -275,26 +267,12 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
 
     built = class_path_in(Path(given)) if Path(given).is_dir() else None
     if built is None and not re.fullmatch(r"\d+\.\d+\.\d[\w.-]*", given):
-        raise InputError(f"--upgrade-to {given}: neither a release such as {_RELEASES[mode]}, nor a folder")
+        raise InputError(f"--upgrade-to {given}: neither a release such as {RELEASES[mode]}, nor a folder")
     if why := why_unsupported(mode, release_of(class_path), given if built is None else release_of(built)):
         raise InputError(f"--upgrade-to {given}: {why}")
     if (upgrade := built or kafka_class_path(version=given)) == class_path:
         raise InputError(f"--upgrade-to {given}: the cluster begins with that; name the older one with --kafka-version")
     return upgrade
-
-
-def _mode_of_release(options: RealKafkaOptions) -> Mode | None:
-    """Return --mode, or ZooKeeper mode for a release whose KRaft is missing or a preview. Raises InputError."""
-    from fencepost.harness.java.class_paths import class_path_in, is_before, release_of
-
-    home = options.kafka_home or os.environ.get("KAFKA_HOME")
-    release = options.kafka_version or ""
-    if not release and home and Path(home).is_dir():
-        release = release_of(class_path_in(Path(home)))
-    mode = options.mode
-    if is_before(release, "2.4"):
-        raise InputError(f"Kafka {release} is too old; use 2.4.0 or later")
-    return mode or ("zk" if is_before(release, "3.3") else None)
 
 
 def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]":
@@ -342,30 +320,6 @@ def _reproduce(name: str, options: RealKafkaOptions) -> int:
 
     target = ReproductionTarget(name, options.control, class_path_for(options, "kraft"), stored_setup())
     return run_and_report(target, replace(options, duration=LIMIT_US))
-
-
-def _with_patch(version: str) -> str:
-    """Complete a release such as 4.1, which is how the simulated cluster names it."""
-    if not re.fullmatch(r"\d+\.\d+", version):
-        return version
-    return next((release for release in _RELEASES.values() if release.startswith(f"{version}.")), f"{version}.0")
-
-
-def class_path_for(options: ClusterOptions, mode: Mode) -> str:
-    """Return the class path that --kafka-version and --kafka-home choose. Raises InputError."""
-    from fencepost.harness.java.class_paths import is_before, release_of
-    from fencepost.harness.java.distributions import kafka_class_path
-
-    if None not in (options.kafka_version, options.kafka_home):
-        raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
-    unpacked = options.kafka_home or os.environ.get("KAFKA_HOME")
-    version = options.kafka_version or (None if unpacked else _RELEASES[mode])
-    release = release_of(class_path := kafka_class_path(options.kafka_home, version and _with_patch(version)))
-    if mode == "zk" and not is_before(release, "4"):
-        raise InputError(f"--mode zk: Kafka {release} cannot run on ZooKeeper; use 3.9 or older")
-    if mode == "kraft" and is_before(release, "2.8"):
-        raise InputError(f"Kafka {release} runs only on ZooKeeper; use --mode zk")
-    return class_path
 
 
 def _clients(options: RealKafkaOptions, given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":

@@ -31,7 +31,7 @@ from fencepost.model.configuration.releases import listed_release
 #: The options that only a generated workload has a use for.
 _OF_GENERATED = ("workload_kind", "rate", "upgrade_to", "topic_config", "bootstrap_server")
 #: A stored run and a bug's scenario fix these too.
-_OF_FILES = ("duration", "clients", "zookeepers")
+_OF_FILES = ("fault", "duration", "clients", "zookeepers")
 _MOST_NAMED = 4
 
 
@@ -62,6 +62,7 @@ class WrittenSchedule(NamedTuple):
     path: Path
     data: dict[str, Any]
     name: str
+    is_virtual: bool = False
 
     def check_options(self) -> None:
         """Raise `CannotFollow` for an option that asks for another workload."""
@@ -82,11 +83,11 @@ class WrittenSchedule(NamedTuple):
             assert configuration is not None
         else:
             spec = self._own_spec()
-            self._refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
-            configuration = read_configuration(options, describe_cluster(options), "kraft")
+            self.refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
+            configuration = read_configuration(options, describe_cluster(options), spec.mode)
             stored, spec = spec, _with_options(spec, options, configuration)
             remark(*changes_from(stored, spec, self.name))
-        self._refuse_obstacles(spec, [*configuration.producers.not_modelled, *configuration.consumers.not_modelled])
+        self.refuse_obstacles(spec, [*configuration.producers.not_modelled, *configuration.consumers.not_modelled])
         given = configuration.cluster.given.items
         return spec, {name: item.value for name, item in given.items() if name not in modelled_fields()}
 
@@ -113,7 +114,7 @@ class WrittenSchedule(NamedTuple):
             why = f"its workload is simulated first, and the model does not have Kafka {release}"
             raise CannotFollow(self.name, why, "give another --kafka-version")
         spec = for_real_brokers(spec, release)
-        self._refuse_obstacles(spec)
+        self.refuse_obstacles(spec)
         check_spec(spec, self.name)
         return spec
 
@@ -124,8 +125,8 @@ class WrittenSchedule(NamedTuple):
         data = written_data(self.data) if self.origin is Origin.REAL_RUN else self.data
         return bug_reproductions.without_bugs(spec_from_data(data, str(self.path)))
 
-    def _refuse_obstacles(self, spec: RunSpec, settings: list[str] | None = None) -> None:
-        if found := [*real_obstacles(spec), *(f"the setting {name}" for name in settings or ())]:
+    def refuse_obstacles(self, spec: RunSpec, settings: list[str] | None = None) -> None:
+        if found := [*real_obstacles(spec, self.is_virtual), *(f"the setting {name}" for name in settings or ())]:
             more = f" and {len(found) - _MOST_NAMED} more" if len(found) > _MOST_NAMED else ""
             why = f"real brokers cannot follow {', '.join(found[:_MOST_NAMED])}{more}"
             raise CannotFollow(self.name, why, "take that out, or simulate it with `fencepost run`")
@@ -152,10 +153,10 @@ def written_schedule(given: Path | None) -> WrittenSchedule | None:
     return WrittenSchedule(origin, path, data, str(given))
 
 
-def as_simulated(options: WorkloadOptions) -> SimulationOptions:
+def as_simulated(options: WorkloadOptions, lines: tuple[str, ...]) -> SimulationOptions:
     """Return the options that a real run shares with `fencepost run`."""
     shared = [field.name for kind in (WorkloadOptions, ClusterOptions) for field in fields(kind)]
-    return SimulationOptions(**{name: getattr(options, name) for name in shared})
+    return SimulationOptions(**{name: getattr(options, name) for name in shared}, fault=lines)
 
 
 def _with_options(spec: RunSpec, options: SimulationOptions, configuration: Configuration) -> RunSpec:

@@ -45,14 +45,20 @@ def debug(options: DebugOptions) -> int:
 
 def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: "KafkaCode | None" = None) -> int:
     """Open the debugger on a stored run. Return the exit code."""
+    from fencepost.harness.results.debugger.recorded_run import RecordedRun
     from fencepost.harness.results.debugger.session import Session
     from fencepost.harness.results.debugger.stored_run import open_run
     from fencepost.harness.results.debugger.terminal import run_session
+    from fencepost.harness.results.runs.replay import is_of_real_servers
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.printer import Printer
 
     with ProgressDisplay() as watch:
-        run = open_run(run_dir, watch, plugins, kafka_code)
+        run = (
+            RecordedRun(run_dir, watch)
+            if is_of_real_servers(run_dir)
+            else open_run(run_dir, watch, plugins, kafka_code)
+        )
     session = Session(run, Printer(), ProgressDisplay)
     session.begin()
     return run_session(session)

@@ -40,6 +40,7 @@ class ReplayOptions(VerdictOptions, CodeOptions):
     interactive: bool
     pdb: bool
     java_debugger: int | None = None
+    kafka_home: Path | None = None
     runs_application: bool
 
 
@@ -59,7 +60,7 @@ class ReplayOptions(VerdictOptions, CodeOptions):
 @Option(
     "--java-debugger", click.IntRange(1, 65535), "Let Kafka's code wait for a debugger on this port.", metavar="PORT"
 )
-@declared(RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@declared(RUN_APPLICATION, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
     """Run a stored run (default: the latest) again, and give its verdict.
@@ -68,6 +69,7 @@ def replay(options: ReplayOptions) -> int:
     --virtual-time.
     """
     from fencepost.harness.cli.commands.runs.given_code import given_code
+    from fencepost.harness.cli.commands.runs.whole_kafka import replay_whole_kafka, run_of_whole_kafka
 
     if options.pdb and (options.interactive or options.as_json):
         raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")
@@ -76,6 +78,8 @@ def replay(options: ReplayOptions) -> int:
             f"--interactive: cannot be used with {'--json' if options.as_json else '--at; use `goto` instead'}"
         )
     run_dir = chosen_run(options.run_dir, options.store)
+    if (whole_kafka := run_of_whole_kafka(run_dir)) is not None and options.at is None and not options.interactive:
+        return replay_whole_kafka(whole_kafka, run_dir, options.kafka_home, options.as_json, options.verbose)
     kafka_code = given_code(run_dir, options, options.java_debugger)
     if options.interactive:
         return open_session(run_dir, options.plugins, kafka_code)

@@ -33,6 +33,7 @@ class ShrinkOptions(CodeOptions):
     budget: int
     jobs: int
     store: Path | None = None
+    kafka_home: Path | None = None
     plugins: "tuple[Plugin, ...]"
     runs_application: bool
     verbose: bool
@@ -52,12 +53,13 @@ class ShrinkOptions(CodeOptions):
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
-@declared(shared.PLUGIN, *shared.KAFKA_CODE, RUN_APPLICATION, shared.VERBOSE, shared.JSON)
+@declared(shared.PLUGIN, *shared.KAFKA_CODE, RUN_APPLICATION, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ShrinkOptions)
 def shrink(options: ShrinkOptions) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.runs.given_code import given_code
+    from fencepost.harness.cli.commands.runs.whole_kafka import run_of_whole_kafka, shrink_whole_kafka
     from fencepost.harness.results.runs.replay import is_virtual
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
@@ -70,6 +72,17 @@ def shrink(options: ShrinkOptions) -> int:
         store = run_dir.resolve().parent
         store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
     check_store(store)
+    if (whole_kafka := run_of_whole_kafka(run_dir)) is not None:
+        return shrink_whole_kafka(
+            whole_kafka,
+            run_dir,
+            options.kafka_home,
+            store,
+            options.rule,
+            options.budget,
+            options.as_json,
+            options.verbose,
+        )
     kafka_code = given_code(run_dir, options)
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.runs.virtual_runs import shrink_application

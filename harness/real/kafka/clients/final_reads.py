@@ -8,9 +8,12 @@ The event `Heal` marks the end of all faults, and its `quiet_us` is the length o
 """
 
 import threading
+from collections.abc import Iterator, Sequence
 
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.histories.vocabulary import Heal
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.partition_names import split_partition, topic_of
 from fencepost.histories.workload import Op
 
 _READS = ("final-read", "final-offsets", "describe-topics", "describe-config", "share-drain")
@@ -23,12 +26,44 @@ def is_final_read(operation: Op) -> bool:
     return operation.f in _READS and bool(operation.insist)
 
 
+def reads_of_written(
+    events: Sequence[Event], existing: Sequence[str], readable: Sequence[str], isolation_level: str | None
+) -> Iterator[Op]:
+    """Yield a read of each partition, offset and topic's settings that a client has written, and that exists.
+
+    existing: the cluster's partitions. readable: those of them that no lasting fault has taken away.
+    """
+    written = {event.key for event in events if isinstance(event, ev.Produce)}
+    offsets: dict[str, set[str]] = {}
+    for event in events:
+        if isinstance(event, ev.Txn) and event.type != INVOKE:
+            written.update(partition for partition, _, _ in event.sends)
+            offsets.setdefault(event.group or "", set()).update(event.offsets)
+        elif isinstance(event, ev.CommitOffsets):
+            offsets.setdefault(event.key, set()).update(event.offsets or ())
+    level = Op(isolation_level=isolation_level) if isolation_level else Op()
+    for topic, index in (_place(key) for key in readable if key in written):
+        yield Op("final-read", topic=topic, partition=index) | level
+    for group, committed in offsets.items():
+        if places := [_place(key) for key in existing if key in committed]:
+            yield Op("final-offsets", group=group, partitions=places, require_stable=True)
+    altered = {event.key for event in events if isinstance(event, ev.AlterConfig)}
+    for topic in sorted(altered.intersection(map(topic_of, readable))):
+        yield Op("describe-config", key=topic)
+    yield Op("describe-topics")
+
+
+def _place(partition: str) -> tuple[str, int]:
+    topic, index = split_partition(partition)
+    return topic, int(index)
+
+
 def may_read_back(cluster: RealCluster) -> bool:
     """Return whether the cluster has recovered, or half of the recovery period is over.
 
     So a cluster that lacks a broker is still read.
     """
-    heal = next((event for event in reversed(cluster.recorder.events) if isinstance(event, Heal)), None)
+    heal = next((event for event in reversed(cluster.recorder.events) if isinstance(event, ev.Heal)), None)
     if heal is None:
         return False
     is_overdue = cluster.clock.now_us >= heal.time_us + heal.quiet_us // 2

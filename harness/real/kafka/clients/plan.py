@@ -60,13 +60,14 @@ class WorkloadPlan:
     share_lock_us: int = 0
     has_own_servers: bool = False
     codecs: Sequence[str] = field(default_factory=installed_codecs)
+    warm_up_us: int = WARM_UP_US
 
     @property
     def times(self) -> Phases:
-        """The phases in real time."""
+        """The phases of the run."""
         heal_us = self.spec.duration_us
         final_us = heal_us + _QUIET_US
-        return Phases(min(WARM_UP_US, heal_us // 2), heal_us, final_us, final_us)
+        return Phases(min(self.warm_up_us, heal_us // 2), heal_us, final_us, final_us)
 
     @property
     def load_header(self) -> Header:

@@ -4,7 +4,7 @@ A target tells the code that all real runs share what is special to one kind of 
 its clients, which faults to generate, and what to write into the history's header.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.java.class_paths import release_of
@@ -21,21 +21,19 @@ from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
 from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.kafka.observation.metadata import OBSERVATIONS
 from fencepost.harness.real.kafka.schedule import random_kafka_schedule
-from fencepost.harness.real.kafka.servers import settings_for
+from fencepost.harness.real.kafka.servers import generator_config, known, settings_for
 from fencepost.harness.real.run.execution import Clients
 from fencepost.harness.real.run.redaction import public, secrets_in
 from fencepost.harness.real.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import HistoryMode, Mode
 from fencepost.histories.text.plurals import count
-from fencepost.model.configuration.effective import AS_CONFIGURED
-from fencepost.model.configuration.known import client_fields, modelled_fields
+from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
 
@@ -104,19 +102,13 @@ class KafkaTarget(SandboxTarget):
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
         #: The header's entries about the clients. `clients` sets them.
         self._load = Header()
-        # The generators of operations and faults are those of the simulation, and take its form of the settings.
-        # Nothing is simulated.
-        self._config = config_of(
-            RunSpec(
-                seed=0,
-                mode=mode,
-                profile=AS_CONFIGURED,
-                shape=shape,
-                topic_config=topic_config,
-                properties=known(self._settings, modelled_fields()),
-                consumer_properties=choice.consumer_properties(CLIENTS),
-                producer_properties={**choice.producer_defaults(CLIENTS), **known(producer, client_fields())},
-            )
+        self._config = generator_config(
+            mode,
+            shape,
+            self._settings,
+            topic_config,
+            {**choice.producer_defaults(CLIENTS), **producer},
+            choice.consumer_properties(CLIENTS),
         )
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
@@ -186,8 +178,3 @@ class KafkaTarget(SandboxTarget):
 
     def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)
-
-
-def known(properties: Mapping[str, str], fields: Collection[str]) -> dict[str, str]:
-    """Return the properties whose names are among `fields`."""
-    return {name: value for name, value in properties.items() if name in fields}

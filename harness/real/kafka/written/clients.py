@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.application import Application
+from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster, placed
-from fencepost.harness.real.kafka.written.pace import Pace
 from fencepost.harness.real.kafka.written.rehearsal import Ending, Invoke, Outcome
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.text.durations import seconds

@@ -12,16 +12,15 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
-from fencepost.harness.real.kafka.clients.consumer import parse_partition
-from fencepost.harness.real.kafka.clients.final_reads import FinalReadGate
+from fencepost.harness.real.kafka.clients.final_reads import FinalReadGate, reads_of_written
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.managed.directed import DirectedClients, StepFailed
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
+from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.written.clients import FollowingClient
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, State, agrees, in_words, is_in_vain
 from fencepost.harness.real.kafka.written.controllers import ControllerIds
-from fencepost.harness.real.kafka.written.pace import Pace
 from fencepost.harness.real.kafka.written.rehearsal import (
     CreateInternal,
     ElectPreferred,
@@ -38,9 +37,8 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.simulation.spec.spec import uses_transactions
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
-from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
@@ -264,28 +262,11 @@ class Conductor(DirectedClients):
             self.clients[0].run_all(reads)
 
     def _final_reads(self, events: Sequence[Event]) -> Iterator[Op]:
-        """Yield a read of each partition, offset and topic's settings that a client has written, and that exists."""
         metadata = self.cluster.metadata
         has_lasting_fault = any(fault.remains for fault in self._written.schedule)
         partitions = [key for key in metadata.partitions() if not has_lasting_fault or metadata.leader_of(key)]
-        written = {event.key for event in events if isinstance(event, ev.Produce)}
-        offsets: dict[str, set[str]] = {}
-        for event in events:
-            if isinstance(event, ev.Txn) and event.type != INVOKE:
-                written.update(partition for partition, _, _ in event.sends)
-                offsets.setdefault(event.group or "", set()).update(event.offsets)
-            elif isinstance(event, ev.CommitOffsets):
-                offsets.setdefault(event.key, set()).update(event.offsets or ())
-        level = Op(isolation_level=READ_COMMITTED) if uses_transactions(self._written) else Op()
-        for topic, index in (parse_partition(key) for key in partitions if key in written):
-            yield Op("final-read", topic=topic, partition=index) | level
-        for group, committed in offsets.items():
-            if places := [tuple(parse_partition(key)) for key in metadata.partitions() if key in committed]:
-                yield Op("final-offsets", group=group, partitions=places, require_stable=True)
-        altered = {event.key for event in events if isinstance(event, ev.AlterConfig)}
-        for topic in sorted(altered.intersection(map(topic_of, partitions))):
-            yield Op("describe-config", key=topic)
-        yield Op("describe-topics")
+        level = READ_COMMITTED if uses_transactions(self._written) else None
+        return reads_of_written(events, list(metadata.partitions()), partitions, level)
 
 
 def _nodes(hits: Sequence[ev.Injected]) -> list[int]:

@@ -8,10 +8,10 @@ from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION, SUPPORTED, read_consumer_settings
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.servers import settings_for
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster
 from fencepost.harness.real.kafka.written.conductor import Conductor
-from fencepost.harness.real.kafka.written.pace import Pace
 from fencepost.harness.real.kafka.written.rehearsal import Inject, rehearse
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
@@ -55,7 +55,7 @@ class WrittenTarget(KafkaTarget):
         # The usual settings of real runs roll segments and fill fetches, which the simulation has not done.
         usual = settings_for(written.shape, unmodelled)
         self._settings = {name: text for name, text in usual.items() if name not in modelled_fields()}
-        self._settings |= pace.server_settings()
+        self._settings |= pace.server_settings() | {"auto.leader.rebalance.enable": "false"}  # each election is a step
         self._config, self._load = pace.config(), self._choice.header
         self._written = written
 

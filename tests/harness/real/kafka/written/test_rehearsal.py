@@ -9,9 +9,9 @@ import pytest
 from real_history import ClientHistory
 
 from fencepost.harness.cli.commands.real.written import written_schedule
+from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, MetadataFacts, is_in_vain
 from fencepost.harness.real.kafka.written.controllers import ControllerIds
-from fencepost.harness.real.kafka.written.pace import Pace
 from fencepost.harness.real.kafka.written.rehearsal import (
     CreateInternal,
     ElectPreferred,

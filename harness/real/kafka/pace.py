@@ -23,13 +23,13 @@ _FAULT_TIMES = ("delay_us", "latency_us", "period_us", "offset_us")
 
 
 class Pace:
-    """The times and settings of one spec on real servers."""
+    """The times and settings of one spec on real servers. In virtual time, nothing is stretched."""
 
-    def __init__(self, spec: RunSpec) -> None:
+    def __init__(self, spec: RunSpec, is_virtual: bool = False) -> None:
         assert spec.release is not None
         self._release = spec.release
         self._config = config_of(spec)
-        self.factor = stretch_factor(spec)
+        self.factor = 1 if is_virtual else stretch_factor(spec)
 
     def setting(self, name: str, text: str) -> str:
         """Return the value of a setting, which is stretched if it is a time."""
@@ -70,7 +70,7 @@ class Pace:
                 settings[f"group.consumer.min.{name}"] = text
                 limit = f"group.consumer.max.{name}"
                 settings[limit] = str(max(int(text), int(of_brokers[limit].default)))
-        return settings | {"auto.leader.rebalance.enable": "false"}  # each such election is a step
+        return settings
 
     def features(self) -> dict[str, int]:
         """Return the feature levels that differ from those of a new cluster."""

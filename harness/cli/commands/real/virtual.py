@@ -1,0 +1,225 @@
+"""`fencepost real kafka --virtual-time`: turns the options into a setup, and into what is asked of its runs.
+
+The setup has one of three sources. A stored run in virtual time has its own. A schedule gives the cluster, the timeouts
+and the workload that `fencepost run` would simulate. Without one, the timeouts are Kafka's own.
+"""
+
+import os
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from fencepost.harness.cli.commands.real.command import request_of, stored_setup
+from fencepost.harness.cli.commands.real.servers import RealKafkaOptions, class_path_for, described_cluster
+from fencepost.harness.cli.commands.real.written import Origin, WrittenSchedule, as_simulated, written_schedule
+from fencepost.harness.cli.options import refuse
+from fencepost.harness.java.class_paths import is_before, release_of
+from fencepost.harness.jvm.jdk import find_jdk
+from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
+from fencepost.harness.real.kafka.pace import Pace
+from fencepost.harness.real.kafka.servers import generator_config, settings_for
+from fencepost.harness.real.kafka.virtual.cluster import unsupported_in
+from fencepost.harness.real.kafka.virtual.settings import (
+    client_settings,
+    ignored_among,
+    with_busy_quorum,
+    zookeeper_settings,
+)
+from fencepost.harness.real.kafka.virtual.setup import PLAIN, TRANSACTIONS, WRITTEN, VirtualSetup
+from fencepost.harness.real.kafka.virtual.stored import stored_run
+from fencepost.harness.real.kafka.virtual.target import VirtualTarget
+from fencepost.harness.real.run.lifecycle import RunRequest
+from fencepost.harness.real.run.redaction import public
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.store import check_store
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.simulation.schedules.schedule_file import given_schedule
+from fencepost.harness.simulation.spec.as_released import exact_release
+from fencepost.harness.simulation.spec.spec import config_of
+from fencepost.histories.errors import InputError
+from fencepost.histories.modes import Mode
+from fencepost.histories.store import RESULTS
+from fencepost.model.configuration.known import RELEASES, modelled_fields
+from fencepost.model.configuration.releases import listed_release
+from fencepost.nemesis.generators.selection import named_kinds
+
+if TYPE_CHECKING:
+    from fencepost.harness.run_options.configuration_files import Configuration
+
+#: Kafka's own timeouts need a longer fault period than those of a run in real time.
+_DURATION_US = 60_000_000
+_OLDEST_RELEASE = "3.9"
+
+Planned = tuple[VirtualSetup, str, RunRequest]
+
+
+def planned_in_virtual_time(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
+    """Return a factory for the target, and what to run on it. Raises InputError for what virtual time cannot do."""
+    if options.workload_kind not in ("", PLAIN, TRANSACTIONS):
+        raise InputError(f"--workload {options.workload_kind}: cannot be used with --virtual-time")
+    find_jdk()  # before a download
+    check_store(options.store)
+    if options.schedule is not None and (stored := stored_run(options.schedule)) is not None:
+        setup, class_path, request = _of_stored_run(options, stored.setup)
+    elif options.schedule is not None and (schedule := _simulated_schedule(options)) is not None:
+        setup, class_path, request = _of_schedule(options, schedule)
+    else:
+        setup, class_path, request = _of_options(options)
+    _check(setup, request)
+    return partial(VirtualTarget, virtual=setup, class_path=class_path, setup=stored_setup()), request
+
+
+def _simulated_schedule(options: RealKafkaOptions) -> WrittenSchedule | None:
+    """Return the schedule, unless it is a run in real time with a generated workload, which has only faults."""
+    assert options.schedule is not None
+    if (schedule := written_schedule(options.schedule)) is not None:
+        schedule.check_options()
+        return schedule._replace(is_virtual=True)
+    data = given_schedule(options.schedule, takes_steps=True).data
+    if isinstance(data, dict) and "target" in data:
+        return None
+    return WrittenSchedule(Origin.FILE, options.schedule, {}, str(options.schedule), is_virtual=True)
+
+
+def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -> Planned:
+    """stored: has the settings that the options do not give."""
+    mode, shape, given = described_cluster(options)
+    class_path = _class_path(options, mode)
+    own, topics, producer, consumer = _settings(given)
+    is_configured = bool(producer) or (stored is not None and stored.as_configured)
+    workload = _workload(options, producer)
+    if stored is not None:
+        own, topics = {**stored.servers, **own}, {**stored.topic_config, **topics}
+        producer, consumer = {**stored.producer, **producer}, {**stored.consumer, **consumer}
+    elif workload == TRANSACTIONS:
+        consumer.setdefault("isolation.level", "read_committed")
+    # The times of a stored run in real time fit its short timeouts.
+    servers = settings_for(shape, own, is_quick=stored is None and options.schedule is not None)
+    config = generator_config(mode, shape, servers, topics, producer, consumer)
+    setup = VirtualSetup(
+        mode=mode,
+        shape=shape,
+        release=release_of(class_path),
+        is_local_build=_is_local(options),
+        servers=servers,
+        producer=client_settings(config.producer, producer),
+        consumer=client_settings(config.client, consumer, is_consumer=True),
+        zookeeper=given.ensemble.modelled,
+        topic_config=topics,
+        as_configured=is_configured,
+        workload=workload,
+        rate=options.rate,
+    )
+    has_faults = options.schedule is not None or options.fault
+    options = options if has_faults else replace(options, duration=options.duration or _DURATION_US)
+    return setup, class_path, request_of(options, options.fault)
+
+
+def _of_stored_run(options: RealKafkaOptions, stored: VirtualSetup) -> Planned:
+    """The run's own options were added to the typed ones. Its setup has what a schedule had given beside them."""
+    shape, has_files = stored.shape, options.has_own_cluster
+    options = replace(
+        options,
+        mode=options.mode or stored.mode,
+        brokers=options.brokers or (None if has_files else shape.brokers),
+        kafka_version=options.kafka_version or (None if _is_local(options) else stored.release),
+    )
+    if stored.workload == WRITTEN:
+        refuse(("workload_kind", "rate", "topic_config", "clients"), "cannot be used with a written workload")
+    setup, class_path, request = _of_options(options, stored)
+    setup = replace(setup, zookeeper={**stored.zookeeper, **setup.zookeeper}, features=stored.features)
+    if stored.workload == WRITTEN:
+        setup = replace(setup, workload=WRITTEN, operations=stored.operations, expects_failure=stored.expects_failure)
+        setup = replace(setup, shape=replace(setup.shape, clients=shape.clients))
+    return setup, class_path, request
+
+
+def _of_schedule(options: RealKafkaOptions, schedule: WrittenSchedule) -> Planned:
+    refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
+    spec, unmodelled = schedule.spec(replace(as_simulated(options, options.fault), workload_kind=""))
+    if spec.release is not None and not options.kafka_version and not _is_local(options):
+        options = replace(options, kafka_version=exact_release(spec))
+    class_path = _class_path(options, spec.mode)
+    release = release_of(class_path)
+    spec = spec.with_release(release if listed_release(release) else RELEASES[-1])
+    schedule.refuse_obstacles(spec)
+    pace, config = Pace(spec, is_virtual=True), config_of(spec)
+    # The usual settings of real runs roll segments and fill fetches, which the simulation would not do.
+    usual = settings_for(spec.shape, unmodelled, is_quick=False)
+    workload = (
+        WRITTEN
+        if spec.workload is not None and not options.workload_kind
+        else _workload(options, spec.producer_properties)
+    )
+    level = {"isolation.level": "read_committed"} if workload == TRANSACTIONS else {}
+    setup = VirtualSetup(
+        mode=spec.mode,
+        shape=spec.shape,
+        release=release,
+        is_local_build=_is_local(options),
+        servers={name: text for name, text in usual.items() if name not in modelled_fields()}
+        | with_busy_quorum(pace.server_settings()),
+        producer=client_settings(config.producer, {}),
+        consumer=client_settings(config.client, level | spec.consumer_properties, is_consumer=True),
+        zookeeper=zookeeper_settings(config.zookeeper_properties) if spec.mode == "zk" else {},
+        features=pace.features() if spec.mode == "kraft" else {},
+        topic_config=spec.topic_config,
+        as_configured=bool(spec.producer_properties),
+        workload=workload,
+        rate=options.rate,
+        operations=spec.operations if workload == WRITTEN else None,
+        expects_failure=schedule.origin is Origin.BUG or _has_failed(schedule),
+    )
+    request = RunRequest(spec.seed, spec.duration_us or _DURATION_US, list(spec.schedule), excuses=spec.excuses)
+    return setup, class_path, request
+
+
+def _has_failed(schedule: WrittenSchedule) -> bool:
+    run = schedule.path.parent
+    return schedule.origin is Origin.SIMULATED_RUN and (run / RESULTS).is_file() and bool(stored_report(run).violations)
+
+
+def _settings(given: "Configuration") -> list[dict[str, str]]:
+    """Return the user's settings of the servers, the topics, the producers and the consumers."""
+    remark(*given.producers.remarks, *given.consumers.remarks)
+    parts = (given.cluster.given, given.topics, given.producers, given.consumers)
+    own, topics, producer, consumer = ({name: item.value for name, item in part.items.items()} for part in parts)
+    if ignored := [name for name in ignored_among(producer | consumer) if name != "transactional.id"]:
+        remark(f"the clients of a run in virtual time do not use {', '.join(ignored)}")
+    return [own, topics, producer, consumer]
+
+
+def _workload(options: RealKafkaOptions, producer: dict[str, str]) -> str:
+    return TRANSACTIONS if options.workload_kind == TRANSACTIONS or producer.get("transactional.id") else PLAIN
+
+
+def _is_local(options: RealKafkaOptions) -> bool:
+    return options.kafka_version is None and bool(options.kafka_home or os.environ.get("KAFKA_HOME"))
+
+
+def _class_path(options: RealKafkaOptions, mode: Mode) -> str:
+    release = options.kafka_version or ""
+    if not is_before(release, _OLDEST_RELEASE):
+        release = release_of(class_path := class_path_for(options, mode))
+    if is_before(release, _OLDEST_RELEASE):
+        raise InputError(f"--virtual-time: Kafka {release} is too old; use {_OLDEST_RELEASE} or later")
+    return class_path
+
+
+def _check(setup: VirtualSetup, request: RunRequest) -> None:
+    """Raise InputError for a fault or a setting that the run could not have."""
+    unsupported = unsupported_in(setup.mode)
+    kinds = named_kinds(request.selection) if request.faults is None else [fault.kind for fault in request.faults]
+    for kind in kinds:
+        if kind in unsupported:
+            raise InputError(f"--virtual-time: cannot inject {kind}: {unsupported[kind]}; use `fencepost run`")
+    for settings in (setup.servers, setup.producer, setup.consumer):
+        if secret := sorted(settings.keys() - public(settings).keys()):
+            raise InputError(f"--virtual-time: the run would store {secret[0]}, which may be secret; take it out")
+    if setup.workload == TRANSACTIONS:
+        if setup.shape.clients < LEAST_CLIENTS:
+            raise InputError(f"--clients {setup.shape.clients}: transactions need at least {LEAST_CLIENTS}")
+        if setup.consumer["enable.auto.commit"] == "true":
+            raise InputError("enable.auto.commit=true: cannot be used with transactions, which commit the offsets")
+        if setup.as_configured and not setup.config.producer.enable_idempotence:
+            raise InputError("the producer's settings: transactions need acks=all and enable.idempotence=true")

@@ -1,0 +1,173 @@
+package fencepost.kafka;
+
+import static fencepost.kafka.Failure.await;
+
+import fencepost.kafka.Failure.Certainty;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
+import org.apache.kafka.clients.admin.CreateTopicsResult;
+import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsOptions;
+import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
+import org.apache.kafka.clients.admin.MemberDescription;
+import org.apache.kafka.clients.admin.NewPartitionReassignment;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.ElectionType;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.acl.AccessControlEntry;
+import org.apache.kafka.common.acl.AclBinding;
+import org.apache.kafka.common.acl.AclOperation;
+import org.apache.kafka.common.acl.AclPermissionType;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.resource.PatternType;
+import org.apache.kafka.common.resource.ResourcePattern;
+import org.apache.kafka.common.resource.ResourceType;
+
+/** The operations of an Admin: topics, settings, ACLs, elections, reassignments, and what it reads of groups. */
+final class Administration {
+    private static final String ALL_BROKERS = "default";
+
+    private final Admin admin;
+    private final Operation operation;
+
+    private Administration(Admin admin, Operation operation) {
+        this.admin = admin;
+        this.operation = operation;
+    }
+
+    /** Sends the request, and returns the fields that the history records of its result. */
+    static Map<String, Object> send(Admin admin, Operation operation) throws Failure, InterruptedException {
+        return new Administration(admin, operation).send();
+    }
+
+    private Map<String, Object> send() throws Failure, InterruptedException {
+        return switch (operation.f()) {
+            case "create-topic" -> createTopic();
+            case "describe-topics" -> describeTopics();
+            case "describe-config" -> describeConfig();
+            case "describe-group" -> describeGroup();
+            case "fetch-offsets", "final-offsets" -> fetchOffsets();
+            case "delete-records" -> deleteRecords();
+            default -> {
+                change();
+                yield Map.of();
+            }
+        };
+    }
+
+    private void change() throws Failure, InterruptedException {
+        String key = operation.key();
+        switch (operation.f()) {
+            case "delete-topic" -> await(admin.deleteTopics(List.of(key)).all());
+            case "alter-config" -> alter(new ConfigResource(ConfigResource.Type.TOPIC, key));
+            case "alter-group-config" -> alter(new ConfigResource(ConfigResource.Type.valueOf("GROUP"), key));
+            case "alter-broker-config" -> alter(new ConfigResource(ConfigResource.Type.BROKER, key.equals(ALL_BROKERS) ? "" : key));
+            case "create-acl" -> await(admin.createAcls(List.of(acl())).all());
+            case "delete-acl" -> await(admin.deleteAcls(List.of(acl().toFilter())).all());
+            case "elect-leader" -> elect(Operation.partitionNamed(key));
+            case "reassign" -> reassign(Operation.partitionNamed(key));
+            default -> throw new IllegalArgumentException("no operation " + operation.f());
+        }
+    }
+
+    private Map<String, Object> createTopic() throws Failure, InterruptedException {
+        Map<Integer, List<Integer>> assignments = new TreeMap<>();
+        operation.list("assignments").forEach(replicas -> assignments.put(assignments.size(), Operation.numbers(replicas)));
+        NewTopic topic = assignments.isEmpty()
+            ? new NewTopic(operation.key(), (int) operation.number("partitions", -1), (short) operation.number("replication_factor", -1))
+            : new NewTopic(operation.key(), assignments);
+        CreateTopicsResult result = admin.createTopics(List.of(topic.configs(Messages.texts(operation.fields().path("configs")))));
+        await(result.all());
+        try {
+            Uuid id = await(result.topicId(operation.key()));
+            return id.equals(Uuid.ZERO_UUID) ? Map.of() : Map.of("topic_id", Messages.textOf(id));
+        } catch (Failure undescribed) { // the topic exists, but the response lacks its settings
+            return Map.of();
+        }
+    }
+
+    private Map<String, Object> describeTopics() throws Failure, InterruptedException {
+        Map<String, String> ids = new TreeMap<>();
+        await(admin.listTopics().listings()).forEach(topic -> ids.put(topic.name(), Messages.textOf(topic.topicId())));
+        return Map.of("topics", ids);
+    }
+
+    private Map<String, Object> describeConfig() throws Failure, InterruptedException {
+        ConfigResource topic = new ConfigResource(ConfigResource.Type.TOPIC, operation.key());
+        Map<String, String> entries = new TreeMap<>();
+        for (ConfigEntry entry : await(admin.describeConfigs(List.of(topic)).all()).get(topic).entries()) {
+            entries.put(entry.name(), entry.value());
+        }
+        return Map.of("entries", entries);
+    }
+
+    private void alter(ConfigResource resource) throws Failure, InterruptedException {
+        ConfigEntry entry = new ConfigEntry(operation.text("name"), operation.has("value") ? operation.fields().get("value").asText() : null);
+        AlterConfigOp change = new AlterConfigOp(entry, operation.has("value") ? AlterConfigOp.OpType.SET : AlterConfigOp.OpType.DELETE);
+        await(admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all());
+    }
+
+    private AclBinding acl() {
+        String[] resource = operation.key().split(":", 2);
+        return new AclBinding(
+            new ResourcePattern(ResourceType.valueOf(resource[0].toUpperCase(Locale.ROOT)), resource[1], PatternType.LITERAL),
+            new AccessControlEntry(
+                operation.text("principal"), "*", AclOperation.valueOf(operation.text("operation")), AclPermissionType.valueOf(operation.text("permission"))));
+    }
+
+    private void elect(TopicPartition partition) throws Failure, InterruptedException {
+        ElectionType type = "unclean".equals(operation.text("election_type")) ? ElectionType.UNCLEAN : ElectionType.PREFERRED;
+        await(admin.electLeaders(type, Set.of(partition)).all());
+    }
+
+    /** Without `replicas`, it cancels the reassignment. */
+    private void reassign(TopicPartition partition) throws Failure, InterruptedException {
+        Optional<NewPartitionReassignment> wanted = Optional.empty();
+        if (operation.has("replicas")) {
+            List<Integer> replicas = Operation.numbers(operation.fields().get("replicas"));
+            if (replicas.isEmpty()) throw new Failure("INVALID_REPLICA_ASSIGNMENT", Certainty.NEVER_SENT);
+            wanted = Optional.of(new NewPartitionReassignment(replicas));
+        }
+        await(admin.alterPartitionReassignments(Map.of(partition, wanted)).all());
+    }
+
+    private Map<String, Object> deleteRecords() throws Failure, InterruptedException {
+        Map<TopicPartition, RecordsToDelete> request = Map.of(operation.partition(), RecordsToDelete.beforeOffset(operation.number("offset", -1)));
+        return Map.of("low_watermark", await(admin.deleteRecords(request).lowWatermarks().get(operation.partition())).lowWatermark());
+    }
+
+    private Map<String, Object> fetchOffsets() throws Failure, InterruptedException {
+        String group = operation.text("group");
+        Map<TopicPartition, OffsetAndMetadata> answer = await(admin.listConsumerGroupOffsets(
+            Map.of(group, new ListConsumerGroupOffsetsSpec().topicPartitions(operation.partitions())),
+            new ListConsumerGroupOffsetsOptions().requireStable(operation.flag("require_stable"))).partitionsToOffsetAndMetadata(group));
+        Map<String, Long> offsets = new TreeMap<>();
+        for (TopicPartition partition : operation.partitions()) {
+            // The Admin leaves out a partition with an error, and does not say which that was.
+            if (!answer.containsKey(partition)) throw new Failure("UNSTABLE_OFFSET_COMMIT", Certainty.ONE_ATTEMPT);
+            offsets.put(partition.toString(), answer.get(partition) == null ? -1 : answer.get(partition).offset());
+        }
+        return Map.of("offsets", offsets);
+    }
+
+    private Map<String, Object> describeGroup() throws Failure, InterruptedException {
+        String group = operation.text("group");
+        Map<String, List<String>> members = new TreeMap<>();
+        List<String> statics = new ArrayList<>();
+        for (MemberDescription member : await(admin.describeConsumerGroups(List.of(group)).all()).get(group).members()) {
+            members.put(member.consumerId(), Member.namesOf(member.assignment().topicPartitions()));
+            if (member.groupInstanceId().isPresent()) statics.add(member.consumerId());
+        }
+        return Messages.fields("members", members, "static", statics.stream().sorted().toList());
+    }
+}

@@ -1,0 +1,94 @@
+package fencepost.kafka;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import fencepost.core.Host;
+import fencepost.core.SimulatedProcess;
+import fencepost.core.Simulation;
+import fencepost.launcher.Driver;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/**
+ * The process of one client, with the release's own Java clients. Its argument has its settings, and Fencepost sends it
+ * the operations of its lanes. `lanes.py` describes those, and `clients.py` the settings.
+ */
+public final class Client {
+    /** The exit code after an operation that asks for a crash. Fencepost starts the process again at once. */
+    private static final int CRASHED = 99;
+
+    final SimulatedProcess process = Simulation.process();
+    final Host host = process.host;
+    final JsonNode settings;
+    /** default.api.timeout.ms */
+    final Duration patience;
+    private final Map<Map<String, Object>, KafkaProducer<byte[], byte[]>> sharedProducers = new HashMap<>();
+    private Admin admin;
+    private int namedClients;
+
+    private Client(JsonNode settings) {
+        this.settings = settings;
+        this.patience = Duration.ofMillis(settings.get("admin").get("default.api.timeout.ms").asLong());
+    }
+
+    public static void main(String[] arguments) throws InterruptedException {
+        Client client = new Client(Messages.parse(arguments[0]));
+        Map<Integer, Lane> lanes = new HashMap<>();
+        while (true) {
+            JsonNode batch = Messages.parse(Driver.receive());
+            Lane lane = lanes.computeIfAbsent(batch.get("lane").asInt(), number -> Lane.start(client, number, batch.get("process").asInt()));
+            lane.take(Operation.items(batch.get("operations")).stream().map(Operation::new).toList());
+        }
+    }
+
+    /** Ends the process. Its consumers do not leave their groups, and its transactions stay open. */
+    void crash() {
+        Runtime.getRuntime().halt(CRASHED);
+    }
+
+    /** Returns a name for a producer or a consumer that is unique in the run. */
+    String newName() {
+        return host.id + "." + settings.get("life").asInt() + "." + ++namedClients;
+    }
+
+    /** Returns the client's only Admin. It sends each request once, so that an error tells what has happened. */
+    Admin admin() {
+        if (admin == null) admin = Admin.create(configuration("admin", Map.of("retries", 0)));
+        return admin;
+    }
+
+    /** Returns the producer with these further settings, which all lanes share. */
+    KafkaProducer<byte[], byte[]> sharedProducer(Map<String, Object> further) {
+        if (!sharedProducers.containsKey(further)) {
+            KafkaProducer<byte[], byte[]> made = newProducer(further);
+            sharedProducers.putIfAbsent(further, made);
+        }
+        return sharedProducers.get(further);
+    }
+
+    KafkaProducer<byte[], byte[]> newProducer(Map<String, Object> further) {
+        return new KafkaProducer<>(configuration("producer", further), new ByteArraySerializer(), new ByteArraySerializer());
+    }
+
+    KafkaConsumer<byte[], byte[]> newConsumer(Map<String, Object> further) {
+        Map<String, Object> configuration = configuration("consumer", further);
+        if ("consumer".equals(configuration.get("group.protocol"))) { // with KIP-848, the brokers set these
+            configuration.keySet().removeAll(List.of("session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy"));
+        } else {
+            configuration.remove("group.remote.assignor");
+        }
+        return new KafkaConsumer<>(configuration, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    private Map<String, Object> configuration(String kind, Map<String, Object> further) {
+        Map<String, Object> configuration = new HashMap<>(Messages.texts(settings.get(kind)));
+        configuration.putAll(further);
+        return configuration;
+    }
+}

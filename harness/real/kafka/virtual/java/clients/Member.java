@@ -1,0 +1,215 @@
+package fencepost.kafka;
+
+import fencepost.kafka.Failure.Certainty;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RetriableException;
+
+/**
+ * A lane's consumer, with either group protocol. It reports its rebalances. Outside of the operation `poll`, its
+ * partitions are paused, so that it can take part in its group without getting records.
+ */
+final class Member implements ConsumerRebalanceListener {
+    private static final Duration POLL = Duration.ofMillis(500);
+    private static final Duration JOIN_POLL = Duration.ofMillis(20);
+    private static final Duration CLOSE = Duration.ofSeconds(1);
+
+    private final Client client;
+    /** The next offset of each partition that was polled since it was assigned. */
+    private final Map<String, Long> positions = new TreeMap<>();
+    private KafkaConsumer<byte[], byte[]> consumer;
+    private Map<String, Object> identity;
+    private List<String> topics;
+    private String name;
+    private boolean hasJoined;
+    private boolean wantsRecords;
+
+    Member(Client client) {
+        this.client = client;
+    }
+
+    boolean isSubscribed() {
+        return consumer != null;
+    }
+
+    /** Makes the consumer that the operation asks for, unless that is the current one. */
+    private void open(Operation operation) {
+        Map<String, Object> wanted = identityOf(operation);
+        if (operation.has("restart") || !wanted.equals(identity)) close();
+        if (consumer == null) {
+            consumer = client.newConsumer(wanted);
+            identity = wanted;
+            name = client.newName();
+        }
+        if (!operation.topics().equals(topics)) {
+            topics = operation.topics();
+            hasJoined = false;
+            consumer.subscribe(topics, this);
+        }
+    }
+
+    /** Only a poll or a transaction says how it reads. The other operations take the consumer as it is. */
+    private Map<String, Object> identityOf(Operation operation) {
+        Map<String, Object> wanted = new HashMap<>(Map.of("group.id", operation.text("group")));
+        if (operation.text("instance") != null) wanted.put("group.instance.id", operation.text("instance"));
+        boolean reads = operation.f().equals("poll") || operation.f().equals("txn");
+        Object level = reads || identity == null ? operation.text("isolation_level") : identity.get("isolation.level");
+        if (level != null) wanted.put("isolation.level", level);
+        return wanted;
+    }
+
+    /** Closes the consumer. It leaves its group, unless it is a static member. */
+    void close() {
+        try {
+            if (consumer != null) consumer.close(CLOSE);
+        } catch (KafkaException ignored) {
+            // Its threads and connections end all the same.
+        }
+        consumer = null;
+        identity = null;
+        topics = null;
+        positions.clear();
+    }
+
+    // --- rebalances ---
+
+    @Override
+    public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+        if (!wantsRecords) consumer.pause(partitions);
+        hasJoined = true;
+        report("assigned", partitions);
+    }
+
+    @Override
+    public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+        report("revoked", partitions);
+    }
+
+    @Override
+    public void onPartitionsLost(Collection<TopicPartition> partitions) {
+        hasJoined = false;
+        report("lost", partitions);
+    }
+
+    private void report(String how, Collection<TopicPartition> partitions) {
+        List<String> names = namesOf(partitions);
+        names.forEach(positions::remove);
+        Map<String, Object> value = Messages.fields("consumer", name, "member", membership().memberId(), "how", how, "partitions", names);
+        Messages.tell(client.host, Messages.fields("kind", "rebalanced", "group", identity.get("group.id"), "value", value));
+    }
+
+    ConsumerGroupMetadata membership() {
+        return consumer.groupMetadata();
+    }
+
+    /** Polls for this long without getting records. */
+    void takePart(Duration time) throws InterruptedException {
+        try {
+            fetch(time);
+        } catch (Failure failure) {
+            Thread.sleep(time);
+        }
+    }
+
+    private ConsumerRecords<byte[], byte[]> fetch(Duration time) throws Failure {
+        try {
+            if (wantsRecords) {
+                consumer.resume(consumer.assignment());
+            } else {
+                consumer.pause(consumer.assignment());
+            }
+            ConsumerRecords<byte[], byte[]> records = consumer.poll(time);
+            if (!wantsRecords && !records.isEmpty()) throw new IllegalStateException("a paused partition has returned records");
+            return records;
+        } catch (KafkaException failure) {
+            if (!(failure instanceof RetriableException)) close();
+            throw new Failure(failure, Certainty.IN_DOUBT);
+        }
+    }
+
+    private void awaitJoin() throws Failure {
+        long deadlineUs = Lane.nowUs() + client.patience.toMillis() * 1_000;
+        while (!hasJoined) {
+            if (Lane.nowUs() > deadlineUs) throw new Failure(Failure.TIMED_OUT, Certainty.IN_DOUBT);
+            fetch(JOIN_POLL);
+        }
+    }
+
+    // --- operations ---
+
+    Map<String, Object> subscribe(Operation operation) throws Failure {
+        open(operation);
+        awaitJoin();
+        return Messages.fields("assignment", namesOf(consumer.assignment()), "member", membership().memberId());
+    }
+
+    Map<String, Object> poll(Operation operation) throws Failure {
+        Map<String, List<List<Object>>> records = records(operation);
+        return Messages.fields("records", records, "consumer", name);
+    }
+
+    /** Polls once, and returns [offset, id] of the records by partition. With `awaited`, it joins its group first. */
+    Map<String, List<List<Object>>> records(Operation operation) throws Failure {
+        open(operation);
+        if (operation.has("awaited")) awaitJoin();
+        ConsumerRecords<byte[], byte[]> polled;
+        try {
+            wantsRecords = true;
+            polled = fetch(POLL);
+        } finally {
+            wantsRecords = false;
+        }
+        Map<String, List<List<Object>>> records = new TreeMap<>();
+        for (TopicPartition partition : polled.partitions()) {
+            records.put(partition.toString(), polled.records(partition).stream().map(Values::entryOf).toList());
+            positions.put(partition.toString(), polled.records(partition).getLast().offset() + 1);
+        }
+        return records;
+    }
+
+    /** Makes later polls begin at this offset again, unless the partition was given up meanwhile. */
+    void rewind(String partition, long offset) {
+        if (!positions.containsKey(partition)) return;
+        consumer.seek(Operation.partitionNamed(partition), positions.merge(partition, offset, Math::min));
+    }
+
+    /** Returns the fields of a commit's invocation, or null if there is nothing to commit. */
+    Map<String, Object> nextCommit(Operation operation) {
+        if (positions.isEmpty() || !identityOf(operation).equals(identity)) return null;
+        return Messages.fields("offsets", new TreeMap<>(positions), "member", membership().memberId(), "generation", membership().generationId());
+    }
+
+    Map<String, Object> commit() throws Failure {
+        long beganUs = Lane.nowUs();
+        try {
+            consumer.commitSync(withOffsets(positions));
+            return Map.of();
+        } catch (KafkaException failure) {
+            // The consumer retries by itself, but only after its backoff, less a fifth for jitter.
+            long backoffUs = client.settings.get("consumer").get("retry.backoff.ms").asLong() * 1_000;
+            throw new Failure(failure, Lane.nowUs() - beganUs < backoffUs / 2 ? Certainty.ONE_ATTEMPT : Certainty.IN_DOUBT);
+        }
+    }
+
+    static Map<TopicPartition, OffsetAndMetadata> withOffsets(Map<String, Long> offsets) {
+        Map<TopicPartition, OffsetAndMetadata> converted = new LinkedHashMap<>();
+        offsets.forEach((partition, offset) -> converted.put(Operation.partitionNamed(partition), new OffsetAndMetadata(offset)));
+        return converted;
+    }
+
+    static List<String> namesOf(Collection<TopicPartition> partitions) {
+        return partitions.stream().map(TopicPartition::toString).sorted().toList();
+    }
+}

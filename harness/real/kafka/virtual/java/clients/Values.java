@@ -1,0 +1,34 @@
+package fencepost.kafka;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
+import java.util.Arrays;
+import java.util.List;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+
+/** The values of records. The history has only a record's id, and the rest of its value follows from that. */
+final class Values {
+    private Values() {}
+
+    /** Returns the id, and then a filler that compresses to about half. */
+    static byte[] of(String record, int fillerBytes) {
+        if (fillerBytes == 0) return record.getBytes(ISO_8859_1);
+        byte[] value = Arrays.copyOf((record + " ").getBytes(ISO_8859_1), record.length() + 1 + fillerBytes);
+        long bits = 31L * record.hashCode() + fillerBytes;
+        for (int index = record.length() + 1; index < value.length; index++) {
+            bits = bits * 6364136223846793005L + 1442695040888963407L;
+            value[index] = (byte) ('a' + (bits >>> 60));
+        }
+        return value;
+    }
+
+    /** Returns [offset, id] of a record that was read. A value that has changed gives an id that nobody has sent. */
+    static List<Object> entryOf(ConsumerRecord<byte[], byte[]> read) {
+        byte[] value = read.value() == null ? new byte[0] : read.value();
+        int end = 0;
+        while (end < value.length && value[end] != ' ') end++;
+        String record = new String(value, 0, end, ISO_8859_1);
+        boolean isIntact = Arrays.equals(value, of(record, Math.max(0, value.length - end - 1)));
+        return List.of(read.offset(), isIntact ? record : record + " (changed)");
+    }
+}

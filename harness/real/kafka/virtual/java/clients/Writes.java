@@ -1,0 +1,67 @@
+package fencepost.kafka;
+
+import fencepost.kafka.Failure.Certainty;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+
+/** The operation `produce`. It sends all its records, and then waits for the responses. */
+final class Writes {
+    private Writes() {}
+
+    static void produce(Lane lane, Operation operation) throws InterruptedException {
+        List<Integer> sizes = operation.has("sizes")
+            ? Operation.numbers(operation.fields().get("sizes"))
+            : Collections.nCopies((int) operation.number("count", 1), 0);
+        List<String> records = sizes.stream().map(size -> lane.newRecord()).toList();
+        lane.record(Map.of("records", records), () -> send(lane.client, operation, records, sizes));
+    }
+
+    private static Map<String, Object> send(Client client, Operation operation, List<String> records, List<Integer> sizes)
+            throws Failure, InterruptedException {
+        boolean mayRetry = operation.flag("idempotent") || operation.flag("retries");
+        Map<String, Object> settings = Messages.fields(
+            "acks", String.valueOf(operation.number("acks", -1)), "enable.idempotence", operation.flag("idempotent"));
+        if (!mayRetry) settings.put("retries", 0);
+        if (operation.text("codec") != null) settings.put("compression.type", operation.text("codec"));
+        KafkaProducer<byte[], byte[]> producer = client.sharedProducer(settings);
+        TopicPartition partition = operation.partition();
+        List<Future<RecordMetadata>> sent = new ArrayList<>();
+        for (int index = 0; index < records.size(); index++) {
+            byte[] value = Values.of(records.get(index), sizes.get(index));
+            try {
+                sent.add(handOver(producer, new ProducerRecord<>(partition.topic(), partition.partition(), null, value)));
+            } catch (KafkaException | ExecutionException refused) {
+                throw new Failure(refused, sent.isEmpty() ? Certainty.NEVER_SENT : Certainty.IN_DOUBT);
+            }
+        }
+        List<Long> offsets = new ArrayList<>();
+        try {
+            for (Future<RecordMetadata> one : sent) offsets.add(one.get().offset());
+        } catch (ExecutionException failure) { // the error is only that of one batch, and of its last attempt
+            throw new Failure(failure, mayRetry || sent.size() > 1 ? Certainty.IN_DOUBT : Certainty.ONE_ATTEMPT);
+        }
+        if (operation.number("acks", -1) == 0) return Messages.fields("base_offset", null);
+        return offsets.size() == 1 ? Map.of("base_offset", offsets.get(0)) : Messages.fields("base_offset", offsets.get(0), "offsets", offsets);
+    }
+
+    /** Throws if the producer has refused the record. It reports some refusals to the callback, before it returns. */
+    private static Future<RecordMetadata> handOver(KafkaProducer<byte[], byte[]> producer, ProducerRecord<byte[], byte[]> record)
+            throws ExecutionException {
+        Thread sender = Thread.currentThread();
+        Exception[] refusal = new Exception[1];
+        Future<RecordMetadata> result = producer.send(record, (metadata, failure) -> {
+            if (Thread.currentThread() == sender) refusal[0] = failure;
+        });
+        if (refusal[0] != null) throw new ExecutionException(refusal[0]);
+        return result;
+    }
+}

@@ -1,0 +1,63 @@
+package fencepost.kafka;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import fencepost.launcher.Driver;
+import java.io.IOException;
+import java.util.List;
+import org.apache.zookeeper.KeeperException;
+import org.apache.zookeeper.Op;
+import org.apache.zookeeper.OpResult;
+import org.apache.zookeeper.ZooKeeper;
+
+/**
+ * Polls which broker has claimed /controller, and in which epoch. Its argument is the ensemble's connect string. Any
+ * text from Fencepost makes it delete that znode.
+ */
+public final class ControllerReader {
+    private static final int SESSION_MS = 3_000;
+
+    private final String ensemble;
+    private ZooKeeper session;
+
+    private ControllerReader(String ensemble) {
+        this.ensemble = ensemble;
+    }
+
+    public static void main(String[] arguments) throws IOException, InterruptedException {
+        ControllerReader reader = new ControllerReader(arguments[0]);
+        Observer.repeat(reader::poll);
+        while (true) {
+            Driver.receive();
+            reader.delete();
+        }
+    }
+
+    private synchronized ZooKeeper session() throws IOException {
+        if (session == null || !session.getState().isAlive()) session = new ZooKeeper(ensemble, SESSION_MS, event -> { });
+        return session;
+    }
+
+    private void poll() throws IOException, InterruptedException {
+        try {
+            List<OpResult> results = session().multi(List.of(Op.getData("/controller"), Op.getData("/controller_epoch")));
+            // One transaction writes both znodes.
+            if (results.get(0) instanceof OpResult.GetDataResult claim && results.get(1) instanceof OpResult.GetDataResult epoch
+                    && claim.getStat().getCzxid() == epoch.getStat().getMzxid()) {
+                int broker = Messages.parse(new String(claim.getData(), UTF_8)).get("brokerid").asInt();
+                Observer.tell("controller", "node", broker, "epoch", Integer.parseInt(new String(epoch.getData(), UTF_8)));
+            }
+        } catch (KeeperException unanswered) {
+            // The next poll may reach another server.
+        }
+    }
+
+    private void delete() throws IOException, InterruptedException {
+        try {
+            session().delete("/controller", -1);
+            Observer.tell("controller-deleted", "error", null);
+        } catch (KeeperException failure) {
+            Observer.tell("controller-deleted", "error", failure.code().name());
+        }
+    }
+}

@@ -1,0 +1,63 @@
+"""Compiles the Java programs for a release, and keeps a JVM from one run to the next."""
+
+import atexit
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from fencepost.harness.java.class_paths import entries_of, release_of
+from fencepost.harness.jvm.build import built_runtime
+from fencepost.harness.jvm.virtual_jvm import VirtualJvm
+
+_SOURCES = Path(__file__).with_name("java")
+#: The release's own bindings of SLF4J, which `java/logging` replaces.
+_LOGGING = re.compile(r"slf4j-(reload4j|log4j12|simple)-|log4j-slf4j")
+#: The metrics library has one static pool. Its threads only compute rates.
+_NEVER_STARTED = ("meter-tick",)
+#: A JVM never frees the threads that were killed at a monitor, so it is replaced after this many runs.
+_RUNS_PER_JVM = 12
+
+#: The JVM that waits for the next run, with its class path.
+_kept: list[tuple[str, VirtualJvm]] = []
+
+
+def with_programs(class_path: str) -> str:
+    """Return a release's class path with the compiled programs. Raises InputError, also without JDK 25."""
+    jars = [entry for entry in entries_of(class_path) if not _LOGGING.match(entry.name)]
+    has_zookeeper = any(jar.name.startswith("zookeeper-") for jar in jars)
+    folders = ["clients", "observer", "logging", *(["zookeeper"] if has_zookeeper else [])]
+    sources = [file for folder in folders for file in sorted((_SOURCES / folder).glob("*.java"))]
+    release = os.pathsep.join(map(str, jars))
+    failure = f"Fencepost's Java clients do not compile with Kafka {release_of(class_path)}; use 3.9 to 4.4"
+    return f"{built_runtime().compile_program('virtual-kafka', sources, release, failure)}{os.pathsep}{release}"
+
+
+@contextmanager
+def borrowed_jvm(class_path: str, is_fresh: bool = False) -> Iterator[VirtualJvm]:
+    """Yield a JVM for one run. A later run finds its classes loaded and compiled, and costs about half as much.
+
+    class_path: from `with_programs`.
+    is_fresh: the JVM is new, and ends with the block.
+    """
+    if not is_fresh and _kept and _kept[0][0] != class_path:
+        close_kept_jvm()
+    jvm = _kept.pop()[1] if _kept and not is_fresh else VirtualJvm(built_runtime(), class_path, _NEVER_STARTED)
+    is_kept = False
+    try:
+        yield jvm
+        jvm.end()
+        is_kept = not is_fresh and jvm.escape is None and jvm.runs < _RUNS_PER_JVM
+    finally:
+        if is_kept:
+            _kept.append((class_path, jvm))
+        else:
+            jvm.close()
+
+
+@atexit.register
+def close_kept_jvm() -> None:
+    """End the JVM that waits for another run, if there is one."""
+    while _kept:
+        _kept.pop()[1].close()

@@ -1,0 +1,74 @@
+"""The operations of a run in virtual time: those that the seed generates, and the final reads of written ones."""
+
+from dataclasses import replace
+
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
+from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER
+from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
+from fencepost.harness.real.kafka.virtual.setup import TRANSACTIONS, WRITTEN, VirtualSetup
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.simulation.spec.operations.reading import workload_in_header
+from fencepost.histories.header import Header
+from fencepost.histories.transaction_steps import Pause
+from fencepost.histories.workload import Op
+
+_CODECS = ("none", "gzip", "lz4", "snappy", "zstd")
+#: The servers are ready at time 0, so the topics exist soon afterwards.
+_WARM_UP_US = 2_000_000
+#: A generated episode may keep a consumer or its group from working for at most this part of the fault period.
+_LONGEST_EPISODE = 0.25
+
+
+def operations_of(setup: VirtualSetup, spec: RealRunSpec) -> list[Op]:
+    """Return the operations of all clients."""
+    if setup.operations is not None:
+        return list(setup.operations)
+    generated = (one for of_client in _plan(setup, spec).operations() for one in of_client if one.f != BARRIER)
+    longest_us = int(spec.duration_us * _LONGEST_EPISODE)
+    return [_without_long_episodes(one, longest_us, setup.config.client.session_timeout_us) for one in generated]
+
+
+def workload_header(setup: VirtualSetup, spec: RealRunSpec) -> Header:
+    """Return the header's entries about the clients."""
+    if setup.workload != WRITTEN:
+        return _choice(setup, setup.workload == TRANSACTIONS).header
+    written = workload_in_header(setup.operations or ())
+    has_transactions = not {"txn", "init-transactions"}.isdisjoint(written.operations)
+    asked = Header(asked_operations=written.asked_operations, optional_writes=written.optional_writes)
+    return _choice(setup, has_transactions).header.updated(asked)
+
+
+def _choice(setup: VirtualSetup, has_transactions: bool) -> ClientChoice:
+    return ClientChoice(has_transactions, {name: text for name, text in setup.consumer.items() if name in SUPPORTED})
+
+
+def _plan(setup: VirtualSetup, spec: RealRunSpec) -> WorkloadPlan:
+    codec = setup.producer.get("compression.type")
+    return WorkloadPlan(
+        spec,
+        setup.shape,
+        setup.config,
+        dict(setup.topic_config),
+        setup.rate,
+        as_configured=setup.as_configured,
+        choice=_choice(setup, setup.workload == TRANSACTIONS),
+        has_own_servers=True,
+        codecs=[codec] if codec else _CODECS,
+        warm_up_us=_WARM_UP_US,
+    )
+
+
+def _without_long_episodes(operation: Op, longest_us: int, session_us: int) -> Op:
+    """With Kafka's own timeouts, one crashed or slow consumer would stop its group for most of a run."""
+    if session_us > longest_us:
+        operation = operation.without("busy_us")
+        operation |= Op(restart="leave") if operation.restart == "crash" else Op()
+        operation |= Op(end="abort") if operation.end == "crash" else Op()
+    if not operation.steps:
+        return operation
+    steps = [
+        replace(step, time_us=longest_us // 4) if isinstance(step, Pause) and step.time_us > longest_us else step
+        for step in operation.steps
+    ]
+    return operation | Op(steps=steps)

@@ -1,0 +1,110 @@
+"""A run on whole Kafka in virtual time, for the code that all real runs share."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+import fencepost
+from fencepost.harness.jvm.jdk import find_jdk
+from fencepost.harness.real.kafka.observation.figures import figures
+from fencepost.harness.real.kafka.observation.metadata import OBSERVATIONS
+from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.kafka.servers import known
+from fencepost.harness.real.kafka.virtual.clients import VirtualClients
+from fencepost.harness.real.kafka.virtual.cluster import VirtualCluster
+from fencepost.harness.real.kafka.virtual.jvms import borrowed_jvm, with_programs
+from fencepost.harness.real.kafka.virtual.operations import operations_of, workload_header
+from fencepost.harness.real.kafka.virtual.setup import VirtualSetup
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.results.runs.fingerprint import SOURCES, fingerprint
+from fencepost.harness.results.runs.program_files import digest_of
+from fencepost.harness.runtime.text.words import shape_words
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode
+from fencepost.histories.text.plurals import count
+from fencepost.histories.workload import Op
+from fencepost.model.configuration.known import client_fields
+from fencepost.nemesis.core.faults import Fault
+
+_NOT_REFUTED = (
+    "the schedule fails in the simulation; real servers elect other leaders, so a run without that failure does not "
+    "show that Kafka lacks it; try more seeds with --runs"
+)
+
+
+class VirtualTarget:
+    """Implements `run.lifecycle.ExactTarget`. Raises InputError without JDK 25.
+
+    virtual: the cluster and its clients.
+    class_path: that of the release.
+    setup: the command's options, which are stored with the run.
+    """
+
+    name = "kafka"
+    place = "in virtual time"
+    secrets: Sequence[str] = ()
+
+    def __init__(self, virtual: VirtualSetup, class_path: str, setup: dict[str, Any]) -> None:
+        self.mode: HistoryMode = virtual.mode
+        self.kinds_mode = virtual.mode
+        self.nodes = f"{shape_words(virtual.mode, virtual.shape)}, {count(virtual.shape.clients, 'client')}"
+        self.setup = setup
+        self.recovery_us = virtual.recovery_us
+        self._virtual = virtual
+        self._class_path = with_programs(class_path)
+        self._operations: list[Op] = []
+        self._workload = Header()
+
+    @property
+    def code(self) -> str:
+        """A hash of all code that decides a run: Fencepost's, the JDK's and Kafka's."""
+        return _hash_of_code(self._class_path, self._virtual.is_local_build)
+
+    @contextmanager
+    def open_cluster(self, seed: int, is_fresh: bool = False) -> Iterator[VirtualCluster]:
+        with borrowed_jvm(self._class_path, is_fresh) as jvm:
+            jvm.begin(seed)
+            cluster = VirtualCluster(self._virtual, jvm, self._class_path)
+            cluster.gaps += [_NOT_REFUTED] if self._virtual.expects_failure else []
+            yield cluster
+
+    def completed(self, spec: RealRunSpec) -> RealRunSpec:
+        self._operations = operations_of(self._virtual, spec)
+        self._workload = workload_header(self._virtual, spec)
+        stored = replace(self._virtual, operations=self._operations).to_data()
+        return replace(spec, virtual_time={"code": self.code, **stored})
+
+    def clients(self, cluster: VirtualCluster, spec: RealRunSpec) -> VirtualClients:
+        return VirtualClients(cluster, spec, self._operations)
+
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
+        return random_kafka_schedule(seed, duration_us, kinds, self._virtual.config, self.mode == "zk")
+
+    def header(self, cluster: VirtualCluster) -> Header:
+        virtual = self._virtual
+        header = Header(
+            release=virtual.release,
+            virtual_time=True,
+            observations=[*OBSERVATIONS, "stale-request", "node-started", "metadata-applied", "consumer-rebalanced"],
+            voters=list(cluster.controllers),
+            properties=dict(virtual.servers),
+            topic_config=dict(virtual.topic_config),
+            producer_properties=known(virtual.producer, client_fields()) if virtual.as_configured else {},
+            retries_without_idempotence=any(operation.retries for operation in self._operations),
+        )
+        return header.updated(self._workload)
+
+    def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
+        return figures(header, events)
+
+
+@cache
+def _hash_of_code(class_path: str, is_local_build: bool) -> str:
+    own = fingerprint(Path(fencepost.__file__).parent, (*SOURCES, "harness/jvm", "harness/real"))
+    kafka = digest_of([class_path]) if is_local_build else ""
+    return sha256(f"{own} {find_jdk().description} {kafka}".encode()).hexdigest()[:16]
