@@ -142,3 +142,15 @@ def test_a_generated_workload_tries_often_enough_to_show_a_lasting_failure(mista
     with mistake.applied():
         broken = run(RunSpec(1, duration_us=2_000_000, faults=[]))
     assert "NoLastingFailure" in {violation.rule for result in broken.results for violation in result.violations}
+
+
+def test_the_heal_ends_the_wait_for_a_join_that_a_power_loss_has_taken() -> None:
+    """The second member's JoinGroup waits for the first when the coordinator dies."""
+    power_loss = {"kind": "power-loss", "at": "3050ms", "duration": "200ms", "target": "leader __consumer_offsets-0"}
+    polls = [at(1000, POLL, 1, times=2), at(3000, POLL, 2)]
+    data = {"mode": "kraft", "duration": "4s", "properties": ONE_COORDINATOR, "faults": [power_loss]}
+    result = run(scenario_from_data({**data, "workload": [created(), *polls]}, [], "the test"))
+    heal = next(event for event in result.events if event.f == "heal")
+    joins = [one for one in result.events[heal.index :] if one.f == "group-request" and one.value["api"] == "join"]
+    assert joins
+    assert joins[0].time_us < heal.time_us + 1_000_000

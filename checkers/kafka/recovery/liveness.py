@@ -377,8 +377,10 @@ class Liveness(RecoveryChecker):
         """
         metadata, survivors = self.state.metadata, self._survivors
         names = {key_of(name): name for name in metadata.partitions}
-        for operation in self._operations.answered():
+        for operation, has_succeeded in self._operations.answered():
             self.compared(SERVICES[operation].rule)
+            if not has_succeeded:
+                self.withdraw(SERVICES[operation].rule, causes.NOT_OBSERVED)
         for operation, key, attempts in self._operations.unanswered():
             rule, about, words = SERVICES[operation]
             if about == "partition":

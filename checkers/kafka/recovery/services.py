@@ -6,8 +6,8 @@ recovered.
 *GroupEventuallyJoined.* Example: a coordinator never completes a join, while its existing members continue normally.
 
 *EventuallyWriteAcked*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*, *CommitEventuallyReadable*,
-*EventuallyReadable*, *EventuallyAdministered.* One successful request for each partition, group or topic is enough, and
-a permanent refusal, such as a denial, counts as one. These are not failures:
+*EventuallyReadable*, *EventuallyAdministered.* One successful request for each partition, group or topic is enough.
+After a permanent refusal, such as a denial, none is needed, and the check counts as not made. These are not failures:
 
 - a client's first error about a stale leader or generation;
 - a join that conflicts with a member, or a commit of a client that is no member;
@@ -125,6 +125,7 @@ class Attempts:
     """The operations of one kind on one key that clients tried late in the recovery period.
 
     answered: one of them succeeded, or was refused for good, for example by an ACL.
+    has_succeeded: one of them succeeded.
     open: process -> start time of its open operation.
     failed: the start times of the failures that count.
     loading: the times in `failed` whose error is one of `LOADING`.
@@ -135,6 +136,7 @@ class Attempts:
     """
 
     answered: bool = False
+    has_succeeded: bool = False
     open: dict[int | None, int] = field(default_factory=dict)
     failed: list[int] = field(default_factory=list)
     loading: list[int] = field(default_factory=list)
@@ -148,6 +150,7 @@ class Attempts:
         error = event.error or ""
         if event.type == OK or error.endswith(FINAL_ERRORS):
             self.answered = True
+            self.has_succeeded |= event.type == OK
         elif may_be_improper:
             return
         elif error in STALE and (client, error) not in self.stale_errors:
@@ -257,7 +260,8 @@ class LateOperations(EventRouter):
         if late_us is None or event.time_us < late_us:
             return
         if isinstance(event, ev.GroupGeneration):
-            self._attempts["subscribe", event.key].answered = True
+            attempts = self._attempts["subscribe", event.key]
+            attempts.answered = attempts.has_succeeded = True
         elif not event.allowed:
             self._denied.add(event.key.removeprefix("topic:"))
 
@@ -355,9 +359,9 @@ class LateOperations(EventRouter):
         offset = written.offset_at(len(written.records) - 1)
         return deletion.index > previous or self._state.expiry_of(written.key, offset or 0) is not None
 
-    def answered(self) -> list[str]:
-        """Return the operation of each (operation, key) where an attempt succeeded."""
-        return [operation for (operation, _), attempts in self._attempts.items() if attempts.answered]
+    def answered(self) -> list[tuple[str, bool]]:
+        """Return the operation of each (operation, key) with a final answer, and whether an attempt succeeded."""
+        return [(operation, one.has_succeeded) for (operation, _), one in self._attempts.items() if one.answered]
 
     def count_consumed(self) -> int:
         """Count the partitions that had a late write, and from which a late poll returned records."""

@@ -25,7 +25,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
-from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, Cause
 from fencepost.checkers.state import excuses
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
@@ -158,7 +158,9 @@ class UnfinishedWork(RecoveryChecker):
         """
         self.compared(ANSWERED)
         left = excuses.departed_member(self.state, event.node) if event.request == "SyncGroupRequest" else ()
-        if event.timed_out_us <= heal.time_us and not self.is_excused(ANSWERED, left, event):
+        if event.timed_out_us > heal.time_us:
+            self.withdraw(ANSWERED, NOT_OBSERVED)  # The run ends too soon to tell.
+        elif not self.is_excused(ANSWERED, left, event):
             message = (
                 f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"

@@ -8,8 +8,8 @@ ensemble are all settled: nothing has ever affected them, or they have had the t
 header). Faults on other nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout, and
 gives up its leader five times a second. Every service still works at the end of the run.
 
-*NoNeedlessDisruption.* A disruption is counted as not checked if a timeout that it depends on is too close to its
-heartbeat interval, or if the run simulates processing times: an overloaded cluster may miss its timeouts. So is the
+*NoNeedlessDisruption.* Any other disruption is counted as not checked, and so is one whose timeout is too close to its
+heartbeat interval, or in a run with processing times: an overloaded cluster may miss its timeouts. So is the
 expulsion of a group's member that may still be asking an unsettled broker for its coordinator, or whom an ACL does not
 allow to ask. A classic member sends no heartbeats during its JoinGroup, so its expulsion is not checked either if the
 broker that held this request has stopped, until the request times out.

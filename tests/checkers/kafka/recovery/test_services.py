@@ -178,3 +178,11 @@ def test_a_consumer_that_passes_aborted_records_makes_progress(
     assert [(poll.records, poll.advanced) for poll in polls[:1]] == [({}, {"orders-0": 1})]
     found = [violation.rule for one in result.results if one.checker == "liveness" for violation in one.violations]
     assert found == rules
+
+
+def test_a_service_that_is_refused_for_good_counts_as_not_checked() -> None:
+    late = Op("alter-config", at_us=14_000_000, client=0, key="missing", name="retention.ms", value="1000")
+    result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=[late]))
+    (liveness,) = [one for one in result.results if one.checker == "liveness"]
+    assert "EventuallyAdministered" not in liveness.compared
+    assert liveness.unchecked["EventuallyAdministered", "not-observed"] == 1
