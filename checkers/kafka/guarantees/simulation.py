@@ -230,10 +230,11 @@ class SimulationReader(OperationReader):
         """Return why a final read lacks an acknowledged record, or None. `read` is that read's invocation."""
         written = self.state.ledger.written(key, send.records[0])
         for ledger, entry in reversed(written):
-            if ledger.topic_id in self.state.metadata.removed:
-                return Absence(Count.NOT_READ, DELETED_TOPIC)
-            if (loss := ledger.loss_of(entry)) is not None and loss.excused:
+            # A later deletion of the topic does not undo a loss.
+            if (loss := ledger.loss_of(entry)) is not None and loss.excused and loss.cause.reason != DELETED_TOPIC:
                 return Absence(Count.EXPECTED_LOSSES, loss.cause.reason or LOST_WITH_LOG)
+            if ledger.topic_id in self.state.metadata.removed or (loss is not None and loss.excused):
+                return Absence(Count.NOT_READ, DELETED_TOPIC)
             if ledger.fork_at(entry.offset) is not None:
                 return Absence(Count.EXPECTED_LOSSES, UNSEEN_BOUNCE)
             if read is not None and ledger.is_committed(entry) and entry.offset >= self._end_of(read):

@@ -43,15 +43,21 @@ def loss_lines(claims: Sequence[Claim]) -> list[str]:
 
 def by_design_lines(claims: Sequence[Claim]) -> list[str]:
     """Return a line for each reason for which data was lost, or another guarantee broken, by Kafka's design."""
-    lost, broken = losses_by_reason(claims), dict[str, list[str]]()
+    lost, broken = losses_by_reason(claims), dict[str, list[Claim]]()
     for claim in claims:
         if claim.kind == ClaimKind.RECOVERY:
             continue
         for reason in claim.by_design:
             # The headline names waived rules, and a loss has a line of its own.
             if reason not in (*lost, WAIVED) and not (lost and reason == LOST_WITH_LOG.name):
-                broken.setdefault(reason, []).append(claim.title)
-    return [*loss_lines(claims), *(f"{joined(titles)}: {reason_words(reason)}" for reason, titles in broken.items())]
+                broken.setdefault(reason, []).append(claim)
+    return [*loss_lines(claims), *(f"{_titles(some)}: {reason_words(reason)}" for reason, some in broken.items())]
+
+
+def _titles(claims: Sequence[Claim]) -> str:
+    """Name the claims. An internal log can lose entries, such as a transaction's state, without a record or commit."""
+    others = [claim for claim in claims if not claim.is_of_committed_data]
+    return joined([claim.title for claim in others or claims])
 
 
 def slow_lines(claims: Sequence[Claim]) -> list[str]:

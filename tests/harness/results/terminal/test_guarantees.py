@@ -78,6 +78,14 @@ def test_an_invariant_has_only_the_losses_of_promised_records(claim: Claim, word
     assert by_design_lines([claim])[0].startswith(f"{claim.losses.total()} records: ")
 
 
+def test_a_loss_in_an_internal_log_is_not_charged_to_the_records() -> None:
+    claims = [records(5, {}), Claim(ClaimKind.REPLICATED_LOGS)]
+    for claim in claims:
+        claim.by_design["unseen-bounce"] = 1
+    assert claims[0].outcome == "held"
+    assert by_design_lines(claims) == ["replicated logs: a broker lost data and restarted unnoticed"]
+
+
 def test_unread_records_get_one_line_with_their_main_reason() -> None:
     unread = {"deleted-topic": 9, "outside-the-core": 3}
     assert unread_lines([records(5, {"weak-acks": 7}, 7, unread)]) == ["3 records, because a fault kept a node down"]
