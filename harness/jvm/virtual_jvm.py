@@ -75,6 +75,7 @@ class VirtualJvm:
     """One JVM, which performs runs one after another. It ends with this process at the latest, and deletes its files.
 
     never_started: parts of the names of threads that are not started, because they belong to a library's static pool.
+    skipped_methods: they do nothing, such as "com.example.Histogram.update".
     options: further ones for the JVM.
     folder: has a folder for each host, which is its disk.
     now_us: the virtual time of the current run.
@@ -84,7 +85,12 @@ class VirtualJvm:
     """
 
     def __init__(
-        self, runtime: Runtime, class_path: str, never_started: Sequence[str] = (), options: Sequence[str] = ()
+        self,
+        runtime: Runtime,
+        class_path: str,
+        never_started: Sequence[str] = (),
+        skipped_methods: Sequence[str] = (),
+        options: Sequence[str] = (),
     ) -> None:
         self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
         self.folder = self._root / "hosts"
@@ -95,7 +101,8 @@ class VirtualJvm:
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `close` closes it
         own = (f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}", *options)
         entries = os.pathsep.join(map(str, entries_of(class_path)))
-        main = ("-cp", str(runtime.classes), "fencepost.launcher.Main", str(self._root), entries, *never_started)
+        lists = ",".join(never_started), ",".join(skipped_methods)
+        main = ("-cp", str(runtime.classes), "fencepost.launcher.Main", str(self._root), entries, *lists)
         self._process = subprocess.Popen(
             [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *main],
             cwd=self._root,

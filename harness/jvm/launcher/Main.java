@@ -27,9 +27,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Main FOLDER CLASS_PATH [THREAD_NAME...]: runs simulations as its standard input commands, and answers on its standard
- * output. It deletes FOLDER and exits when that input ends, or when its parent has died. See `Threads.neverStart` for the
- * names.
+ * Main FOLDER CLASS_PATH THREADS METHODS: runs simulations as its standard input commands, and answers on its standard
+ * output. It deletes FOLDER and exits when that input ends, or when its parent has died. The last two are lists with
+ * commas: the threads for `Threads.neverStart`, and the methods that `ProgramLoader` skips.
  */
 public final class Main {
     private static final PrintStream REAL_ERRORS = System.err;
@@ -39,9 +39,9 @@ public final class Main {
     @SuppressWarnings("deprecation") // the factories are the only way to replace the implementation of Socket
     public static void main(String[] arguments) throws IOException {
         Path folder = Path.of(arguments[0]);
-        ClassLoader loader = new ProgramLoader(urls(arguments[1]));
+        ClassLoader loader = new ProgramLoader(urls(arguments[1]), names(arguments[3]));
         Thread.currentThread().setContextClassLoader(loader);
-        Threads.neverStart(List.of(arguments).subList(2, arguments.length));
+        Threads.neverStart(names(arguments[2]));
         Socket.setSocketImplFactory(BlockingSocket::new);
         ServerSocket.setSocketFactory(BlockingSocket::new);
         System.setOut(new PrintStream(new HostLog(), false, UTF_8));
@@ -62,6 +62,10 @@ public final class Main {
             exit(folder, "the runtime failed: " + failure);
         }
         exit(folder, null);
+    }
+
+    private static List<String> names(String withCommas) {
+        return withCommas.isEmpty() ? List.of() : List.of(withCommas.split(","));
     }
 
     private static URL[] urls(String classPath) throws IOException {

@@ -10,6 +10,7 @@ import java.lang.classfile.ClassModel;
 import java.lang.classfile.ClassTransform;
 import java.lang.classfile.CodeBuilder;
 import java.lang.classfile.CodeElement;
+import java.lang.classfile.MethodModel;
 import java.lang.classfile.Opcode;
 import java.lang.classfile.constantpool.FieldRefEntry;
 import java.lang.classfile.constantpool.MethodRefEntry;
@@ -47,8 +48,12 @@ final class ProgramLoader extends URLClassLoader {
     /** The JVM does not verify these classes, so they need no stack maps. */
     private static final ClassFile FILES = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
 
-    ProgramLoader(URL[] classPath) {
+    private final List<String> skippedMethods;
+
+    /** `skippedMethods` are names such as "com.example.Histogram.update". Those that return nothing get an empty body. */
+    ProgramLoader(URL[] classPath, List<String> skippedMethods) {
         super(classPath, ProgramLoader.class.getClassLoader());
+        this.skippedMethods = skippedMethods;
     }
 
     @Override
@@ -56,11 +61,23 @@ final class ProgramLoader extends URLClassLoader {
         URL url = findResource(name.replace('.', '/') + ".class");
         if (url == null) throw new ClassNotFoundException(name);
         try (InputStream stream = url.openStream()) {
-            byte[] bytes = redirected(stream.readAllBytes());
+            byte[] bytes = redirected(withoutSkipped(name, stream.readAllBytes()));
             return defineClass(name, bytes, 0, bytes.length);
         } catch (IOException failure) {
             throw new ClassNotFoundException(name, failure);
         }
+    }
+
+    private byte[] withoutSkipped(String className, byte[] original) {
+        if (skippedMethods.stream().noneMatch(method -> method.startsWith(className))) return original;
+        return FILES.transformClass(FILES.parse(original), (type, member) -> {
+            if (member instanceof MethodModel method && method.methodTypeSymbol().returnType().equals(CD_void)
+                    && skippedMethods.contains(className + "." + method.methodName())) {
+                type.withMethodBody(method.methodName(), method.methodType(), method.flags().flagsMask(), CodeBuilder::return_);
+            } else {
+                type.with(member);
+            }
+        });
     }
 
     private static byte[] redirected(byte[] original) {

@@ -38,6 +38,8 @@ _ADMINISTRATION = (
     "elect-leader",
     "reassign",
 )
+#: Only the simulation tests these services after the faults.
+_SIMULATED_PROBES = ("list-offsets", "delete-records")
 #: An operation is skipped if it is this late: one of the extra load, and one of the generated workload.
 _LATE_US, _BEHIND_US = 500_000, 5_000_000
 
@@ -51,6 +53,8 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
     """
     done: Operations = []
     for operation in workload:
+        if _tests_service(operation) and operation.f in _SIMULATED_PROBES:
+            continue
         one = operation | Op(count=1) if operation.f == "produce" else operation
         if _must_succeed(operation, times):
             one |= Op(insist=True)

@@ -9,7 +9,7 @@ import org.slf4j.helpers.MessageFormatter;
 public final class HostLogger extends MarkerIgnoringBase {
     /** These log only warnings. Their other lines list settings, or come with every connection. */
     private static final Pattern QUIET = Pattern.compile(
-        ".*(Config|AppInfoParser|Metrics|Environment|NIOServerCnxn|FourLetterCommands)|org\\.apache\\.kafka\\.clients\\..*");
+        ".*(Config|AppInfoParser|Metrics|MetricsCollector|Environment|NIOServerCnxn|FourLetterCommands)|org\\.apache\\.kafka\\.clients\\..*");
 
     private final boolean hasInfo;
     private final String shortName;
