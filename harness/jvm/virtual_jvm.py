@@ -1,6 +1,6 @@
 """Starts a JVM with the runtime, and drives it. Virtual time passes only inside `run_until`.
 
-    with VirtualJvm(built_runtime(), class_path) as jvm:
+    with VirtualJvm(built_runtime(), class_path, StaticParts()) as jvm:
         jvm.begin(seed=7)
         jvm.start(1, "example.Server")
         jvm.cut(2, 1, True)
@@ -66,6 +66,19 @@ class Exited(NamedTuple):
     code: int
 
 
+class StaticParts(NamedTuple):
+    """The parts of a program that would carry something from one run into the next. Static counters need no mention.
+
+    never_started: parts of the names of a static pool's threads.
+    skipped_methods: they do nothing, such as "com.example.Histogram.update".
+    learning_classes: the simple names of the classes whose static maps are emptied before each run.
+    """
+
+    never_started: Sequence[str] = ()
+    skipped_methods: Sequence[str] = ()
+    learning_classes: Sequence[str] = ()
+
+
 def address_of(host: int) -> str:
     """Return the address at which simulated programs reach a host."""
     return f"10.0.{host >> 8}.{host & 0xFF}"
@@ -74,8 +87,6 @@ def address_of(host: int) -> str:
 class VirtualJvm:
     """One JVM, which performs runs one after another. It ends with this process at the latest, and deletes its files.
 
-    never_started: parts of the names of threads that are not started, because they belong to a library's static pool.
-    skipped_methods: they do nothing, such as "com.example.Histogram.update".
     options: further ones for the JVM.
     folder: has a folder for each host, which is its disk.
     now_us: the virtual time of the current run.
@@ -85,12 +96,7 @@ class VirtualJvm:
     """
 
     def __init__(
-        self,
-        runtime: Runtime,
-        class_path: str,
-        never_started: Sequence[str] = (),
-        skipped_methods: Sequence[str] = (),
-        options: Sequence[str] = (),
+        self, runtime: Runtime, class_path: str, static_parts: StaticParts, options: Sequence[str] = ()
     ) -> None:
         self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
         self.folder = self._root / "hosts"
@@ -101,7 +107,7 @@ class VirtualJvm:
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `close` closes it
         own = (f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}", *options)
         entries = os.pathsep.join(map(str, entries_of(class_path)))
-        lists = ",".join(never_started), ",".join(skipped_methods)
+        lists = map(",".join, static_parts)
         main = ("-cp", str(runtime.classes), "fencepost.launcher.Main", str(self._root), entries, *lists)
         self._process = subprocess.Popen(
             [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *main],

@@ -1,6 +1,7 @@
 package fencepost.core;
 
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.concurrent.ThreadLocalRandom;
@@ -53,9 +54,14 @@ public final class Randomness {
         return constant.name().hashCode();
     }
 
-    /** Returns a number for a use so rare that the stack can be searched for a class initialiser. */
+    /**
+     * Returns a number for a use so rare that it can follow from the stack too. So a library that draws once in a JVM
+     * does not move the other draws of its step.
+     */
     private static long rareDraw() {
-        return Threads.isInitialisingClass() ? Dice.mix(++drawsOfInitialisers) : inStep(-++Simulation.thread().secureDraws);
+        List<String> methods = StackWalker.getInstance().walk(frames -> frames.map(StackWalker.StackFrame::getMethodName).toList());
+        if (methods.contains("<clinit>")) return Dice.mix(++drawsOfInitialisers);
+        return inStep(((long) methods.hashCode() << Integer.SIZE) - Simulation.thread().rareDraws.merge(methods.hashCode(), 1, Integer::sum));
     }
 
     private static long inStep(long place) {

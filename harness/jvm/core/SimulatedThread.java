@@ -1,5 +1,7 @@
 package fencepost.core;
 
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.Executor;
 
 /**
@@ -21,7 +23,7 @@ final class SimulatedThread implements Executor {
     /** What the thread has done in its current step. */
     int clockReads;
     int draws;
-    int secureDraws;
+    final Map<Integer, Integer> rareDraws = new HashMap<>();
     /** Whether it was last stopped because it did nothing but read the clock. */
     boolean isSpinning;
     private final Dice dice;
@@ -68,7 +70,8 @@ final class SimulatedThread implements Executor {
     }
 
     void beginStep() {
-        clockReads = draws = secureDraws = 0;
+        clockReads = draws = 0;
+        if (!rareDraws.isEmpty()) rareDraws.clear();
         isSpinning = false;
     }
 

@@ -41,7 +41,7 @@ final class Commands {
     }
 
     private void begin(long seed) {
-        StaticState.resetCounters();
+        StaticState.reset();
         Simulation.begin(seed, folder);
         Network.begin();
         Driver.takeMessages();

@@ -27,9 +27,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Main FOLDER CLASS_PATH THREADS METHODS: runs simulations as its standard input commands, and answers on its standard
- * output. It deletes FOLDER and exits when that input ends, or when its parent has died. The last two are lists with
- * commas: the threads for `Threads.neverStart`, and the methods that `ProgramLoader` skips.
+ * Main FOLDER CLASS_PATH THREADS METHODS CLASSES: runs simulations as its standard input commands, and answers on its standard
+ * output. It deletes FOLDER and exits when that input ends, or when its parent has died. The last three are lists
+ * with commas: the fields of `StaticParts` in virtual_jvm.py.
  */
 public final class Main {
     private static final PrintStream REAL_ERRORS = System.err;
@@ -39,7 +39,7 @@ public final class Main {
     @SuppressWarnings("deprecation") // the factories are the only way to replace the implementation of Socket
     public static void main(String[] arguments) throws IOException {
         Path folder = Path.of(arguments[0]);
-        ClassLoader loader = new ProgramLoader(urls(arguments[1]), names(arguments[3]));
+        ClassLoader loader = new ProgramLoader(urls(arguments[1]), names(arguments[3]), names(arguments[4]));
         Thread.currentThread().setContextClassLoader(loader);
         Threads.neverStart(names(arguments[2]));
         Socket.setSocketImplFactory(BlockingSocket::new);

@@ -49,11 +49,16 @@ final class ProgramLoader extends URLClassLoader {
     private static final ClassFile FILES = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
 
     private final List<String> skippedMethods;
+    private final List<String> learningClasses;
 
-    /** `skippedMethods` are names such as "com.example.Histogram.update". Those that return nothing get an empty body. */
-    ProgramLoader(URL[] classPath, List<String> skippedMethods) {
+    /**
+     * @param skippedMethods names such as "com.example.Histogram.update"; those that return nothing get an empty body
+     * @param learningClasses the simple names of classes whose static maps each run begins empty
+     */
+    ProgramLoader(URL[] classPath, List<String> skippedMethods, List<String> learningClasses) {
         super(classPath, ProgramLoader.class.getClassLoader());
         this.skippedMethods = skippedMethods;
+        this.learningClasses = learningClasses;
     }
 
     @Override
@@ -62,7 +67,9 @@ final class ProgramLoader extends URLClassLoader {
         if (url == null) throw new ClassNotFoundException(name);
         try (InputStream stream = url.openStream()) {
             byte[] bytes = redirected(withoutSkipped(name, stream.readAllBytes()));
-            return defineClass(name, bytes, 0, bytes.length);
+            Class<?> type = defineClass(name, bytes, 0, bytes.length);
+            if (learningClasses.contains(name.substring(name.lastIndexOf('.') + 1))) StaticState.addMapsOf(type);
+            return type;
         } catch (IOException failure) {
             throw new ClassNotFoundException(name, failure);
         }

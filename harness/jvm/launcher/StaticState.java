@@ -1,8 +1,11 @@
 package fencepost.launcher;
 
+import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
@@ -37,7 +40,19 @@ public final class StaticState {
         }
     }
 
-    static void resetCounters() {
-        RESETS.forEach(Runnable::run);
+    static void addMapsOf(Class<?> type) {
+        RESETS.add(() -> {
+            for (Field field : type.getDeclaredFields()) {
+                try {
+                    if (Modifier.isStatic(field.getModifiers()) && field.trySetAccessible() && field.get(null) instanceof Map<?, ?> map) map.clear();
+                } catch (IllegalAccessException impossible) {
+                    throw new AssertionError(impossible);
+                }
+            }
+        });
+    }
+
+    static void reset() {
+        List.copyOf(RESETS).forEach(Runnable::run);
     }
 }

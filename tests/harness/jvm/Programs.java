@@ -16,8 +16,10 @@ import java.nio.channels.SocketChannel;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.SplittableRandom;
@@ -34,6 +36,7 @@ import java.util.function.LongSupplier;
 public final class Programs {
     private static final Random SHARED = new Random();
     private static final AtomicInteger COUNTER = new AtomicInteger();
+    private static final Map<String, Integer> LEARNT = new HashMap<>();
     private static final int PORT = 7;
 
     private static final class DrawsWhenLoaded {
@@ -112,14 +115,20 @@ public final class Programs {
         say("done");
     }
 
+    private static void skipped() {
+        say("not skipped");
+    }
+
     private static void draws() {
         DrawsWhenLoaded.ID.hashCode();
+        skipped();
+        new Thread(() -> say("started"), "pool-of-all-1").start();
         Set<Object> byIdentity = new HashSet<>();
         for (int number = 0; number < 5; number++) byIdentity.add(new StringBuilder().append(number));
         say(List.of(
             UUID.randomUUID(), SHARED.nextLong(), new Random().nextLong(), Math.random(), new SplittableRandom().nextLong(),
             ThreadLocalRandom.current().nextLong()).toString().replace(",", ""));
-        say(List.of(COUNTER.incrementAndGet(), byIdentity, Set.of("a", "b", "c", "d"), new Random(1).nextLong()));
+        say(List.of(COUNTER.incrementAndGet(), LEARNT.merge("runs", 1, Integer::sum), byIdentity, Set.of("a", "b", "c", "d"), new Random(1).nextLong()));
     }
 
     private static void monitors() throws InterruptedException {

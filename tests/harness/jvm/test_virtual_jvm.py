@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.jvm.build import built_runtime
-from fencepost.harness.jvm.virtual_jvm import Exited, Said, VirtualJvm, address_of
+from fencepost.harness.jvm.virtual_jvm import Exited, Said, StaticParts, VirtualJvm, address_of
 
 pytestmark = pytest.mark.needs("jdk25")
 SERVER, CLIENT = 1, 2
@@ -21,7 +21,7 @@ SECOND_US = 1_000_000
 def new_jvm(*options: str) -> VirtualJvm:
     runtime = built_runtime()
     classes = runtime.compile_program("test-programs", [Path(__file__).with_name("Programs.java")], "", "they fail")
-    return VirtualJvm(runtime, str(classes), options=options)
+    return VirtualJvm(runtime, str(classes), StaticParts(["pool-of-all"], ["Programs.skipped"], ["Programs"]), options)
 
 
 @pytest.fixture(scope="module")

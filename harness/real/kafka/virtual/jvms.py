@@ -9,15 +9,14 @@ from pathlib import Path
 
 from fencepost.harness.java.class_paths import entries_of, release_of
 from fencepost.harness.jvm.build import built_runtime
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm
+from fencepost.harness.jvm.virtual_jvm import StaticParts, VirtualJvm
 
 _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.
 _LOGGING = re.compile(r"slf4j-(reload4j|log4j12|simple)-|log4j-slf4j")
-#: The metrics library has one static pool. Its threads only compute rates.
-_NEVER_STARTED = ("meter-tick",)
-#: Its histograms are static too. Nothing reads them, and they would take a tenth of the time.
-_SKIPPED = ("com.yammer.metrics.core.Histogram.update",)
+#: The metrics library has a static pool and static histograms, which nothing reads. Producers learn how well each topic
+#: compresses.
+_STATIC_PARTS = StaticParts(["meter-tick"], ["com.yammer.metrics.core.Histogram.update"], ["CompressionRatioEstimator"])
 #: A JVM never frees the threads that were killed at a monitor, so it is replaced after this many runs.
 _RUNS_PER_JVM = 12
 
@@ -45,9 +44,7 @@ def borrowed_jvm(class_path: str, is_fresh: bool = False) -> Iterator[VirtualJvm
     """
     if not is_fresh and _kept and _kept[0][0] != class_path:
         close_kept_jvm()
-    jvm = (
-        _kept.pop()[1] if _kept and not is_fresh else VirtualJvm(built_runtime(), class_path, _NEVER_STARTED, _SKIPPED)
-    )
+    jvm = _kept.pop()[1] if _kept and not is_fresh else VirtualJvm(built_runtime(), class_path, _STATIC_PARTS)
     is_kept = False
     try:
         yield jvm
