@@ -92,7 +92,7 @@ class VirtualJvm:
     now_us: the virtual time of the current run.
     digest: a hash of all that the hosts have sent in it.
     escape: why that run has ended early and cannot be trusted, or None.
-    runs: how many have begun.
+    heap_mb: what the heap has grown to. Threads that were killed at a monitor are never freed.
     """
 
     def __init__(
@@ -100,7 +100,7 @@ class VirtualJvm:
     ) -> None:
         self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
         self.folder = self._root / "hosts"
-        self.now_us = self.runs = 0
+        self.now_us = self.heap_mb = 0
         self.digest = ""
         self.escape: str | None = None
         self._commands: list[str] = []
@@ -146,7 +146,6 @@ class VirtualJvm:
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.now_us, self.digest, self.escape = 0, "", None
-        self.runs += 1
         self._send("begin", seed % 2**63)
 
     def run_until(self, time_us: int) -> list[Said | Exited]:
@@ -162,13 +161,14 @@ class VirtualJvm:
         self._commands.clear()
         messages: list[Said | Exited] = []
         for line in self._process.stdout:
-            match line.rstrip("\n").split("\t", 3):
+            match line.rstrip("\n").split("\t"):
                 case "said", at_us, host, text:
                     messages.append(Said(int(at_us), int(host), text))
                 case "exited", at_us, host, code:
                     messages.append(Exited(int(at_us), int(host), int(code)))
-                case "reached", at_us, digest, escape:
+                case "reached", at_us, digest, heap_mb, escape:
                     self.now_us, self.digest, self.escape = int(at_us), digest, escape or None
+                    self.heap_mb = int(heap_mb)
                     return messages
         self.escape = self._last_words()
         return messages

@@ -47,13 +47,14 @@ final class Commands {
         Driver.takeMessages();
     }
 
-    /** Answers with the programs' messages, and then with the time, the digest, and what has escaped, if anything. */
+    /** Answers with the programs' messages, and then with the time, the digest, the heap in MB, and what has escaped. */
     private void runUntil(long untilNs) throws IOException {
         Simulation.runUntil(untilNs);
         String escape = Simulation.escape() == null ? "" : Simulation.escape().replaceAll("\\s+", " ");
         String digest = Long.toHexString(Network.current().digest());
+        String heap = String.valueOf(Runtime.getRuntime().totalMemory() >> 20);
         answers.append(Driver.takeMessages());
-        answers.append(String.join("\t", "reached", String.valueOf(Simulation.nowNs() / 1_000), digest, escape)).append('\n');
+        answers.append(String.join("\t", "reached", String.valueOf(Simulation.nowNs() / 1_000), digest, heap, escape)).append('\n');
         answers.flush();
     }
 

@@ -1,4 +1,4 @@
-"""The spec of a run on real servers, as plain data. It fixes the faults, but not what the servers do."""
+"""The spec of a run on real servers, as plain data. In real time it fixes the faults, but not what the servers do."""
 
 import shlex
 from dataclasses import dataclass, field

@@ -45,7 +45,7 @@ _READY = "8s"
 #: The options of all `real` commands.
 REAL_RUN = (
     shared.DURATION.here(unset="as long as the schedule, or 30s"),
-    shared.SEED.here("Real servers never behave exactly the same twice.", "that of the stored run, or 1"),
+    shared.SEED.here("In real time, servers never behave exactly the same twice.", "that of the stored run, or 1"),
     shared.FAULTS,
     shared.SCHEDULE,
     *shared.VERDICT,
@@ -56,7 +56,9 @@ REAL_CAMPAIGN = (
     shared.TIME_LIMIT,
     shared.UNTIL_FAILURE,
     Option("--resume --resume-campaign resume", FLAG, "Continue the interrupted campaign with these options."),
-    Option("--jobs", IntRange(1, 2), "Number of clusters at a time. Each needs about two CPUs.", default=1),
+    Option(
+        "--jobs", IntRange(1, 2), "Number of clusters at a time. In real time, each needs about two CPUs.", default=1
+    ),
     shared.KEEP,
     shared.SHRINK,
     shared.BUDGET.here(default="10m"),

@@ -81,7 +81,10 @@ _MANAGED = (
         "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
     ),
 )
-_SCHEDULE = shared.SCHEDULE.here("Also the id of a known bug. A workload is simulated first, and then followed.")
+_OWN = {
+    "schedule": shared.SCHEDULE.here("Also the id of a known bug. In real time, a workload is simulated first."),
+    "duration": shared.DURATION.here(unset="the schedule's, or 30s; virtual: 60s"),
+}
 #: The default fault period of an upgrade is this long for each restart, and twice more.
 _UPGRADE_STEP_US = 30_000_000
 
@@ -104,13 +107,13 @@ class _KafkaCommand(RealCommand):
 
 @click.command(
     cls=_KafkaCommand,
-    first=("virtual-time", "kafka-version", "duration", "fault", "faults"),
+    first=("virtual-time", "kafka-version", "duration", "faults"),
     short_help="Test a Kafka cluster.",
 )
 @Option(
     "--virtual-time",
     FLAG,
-    "Run the servers and Java's clients in one JVM, in virtual time. Such a run replays exactly. It needs JDK 25.",
+    "Run all servers and clients in one JVM, so that a run replays exactly. It needs JDK 25.",
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, in addition to the random operations.", default=100)
@@ -128,7 +131,7 @@ class _KafkaCommand(RealCommand):
 @Option("--start", Text("COMMAND"), "Your command that starts a broker again.")
 @Option("--pause", Text("COMMAND"), "Your command that pauses a broker, such as 'docker pause kafka-{node}'.")
 @Option("--unpause", Text("COMMAND"), "Your command that resumes a paused broker.")
-@declared(*(_SCHEDULE if option is shared.SCHEDULE else option for option in REAL_RUN), shared.FAULT, *REAL_CAMPAIGN)
+@declared(*(_OWN.get(option.name, option) for option in REAL_RUN), shared.FAULT, *REAL_CAMPAIGN)
 @reads(RealKafkaOptions)
 def kafka(options: RealKafkaOptions) -> int:
     """Test a real Kafka cluster under faults.
@@ -136,7 +139,6 @@ def kafka(options: RealKafkaOptions) -> int:
     \b
     fencepost real kafka --virtual-time --runs 20
     fencepost real kafka --fault "kill leader orders-0 for 10s"
-    fencepost real kafka --runs 10 --until-failure
     fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
     fencepost real kafka --workload transactions
     fencepost real kafka --schedule my-schedule.json --controllers 1

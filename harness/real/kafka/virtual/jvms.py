@@ -17,8 +17,8 @@ _LOGGING = re.compile(r"slf4j-(reload4j|log4j12|simple)-|log4j-slf4j")
 #: The metrics library has a static pool and static histograms, which nothing reads. Producers learn how well each topic
 #: compresses.
 _STATIC_PARTS = StaticParts(["meter-tick"], ["com.yammer.metrics.core.Histogram.update"], ["CompressionRatioEstimator"])
-#: A JVM never frees the threads that were killed at a monitor, so it is replaced after this many runs.
-_RUNS_PER_JVM = 12
+#: Each run leaves some memory behind, so a JVM is replaced when its heap has grown to this. Its limit is 1,200 MB.
+_MOST_HEAP_MB = 750
 
 #: The JVM that waits for the next run, with its class path.
 _kept: list[tuple[str, VirtualJvm]] = []
@@ -49,7 +49,7 @@ def borrowed_jvm(class_path: str, is_fresh: bool = False) -> Iterator[VirtualJvm
     try:
         yield jvm
         jvm.end()
-        is_kept = not is_fresh and jvm.escape is None and jvm.runs < _RUNS_PER_JVM
+        is_kept = not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_HEAP_MB
     finally:
         if is_kept:
             _kept.append((class_path, jvm))

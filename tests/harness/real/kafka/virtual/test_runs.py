@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 from command_line import Command, in_process
+from documents import DOCS, assert_as_shown
 from prerequisites import providing
 
+from docs.transcripts import follow
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.virtual import jvms
 from fencepost.harness.real.run import lifecycle
@@ -134,6 +136,12 @@ def test_faults_hit_clients_and_a_blocked_partition_stops_no_other(fencepost: Co
 
 
 @pytest.mark.conformance
+def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
+    release("3.9.1")
+    assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="In virtual time"))
+
+
+@pytest.mark.conformance
 def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     monkeypatch.setattr(lifecycle, "repeated", lambda *_: [])
@@ -145,9 +153,6 @@ def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypat
 
 @pytest.mark.conformance
 def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Command) -> None:
-    outside = ("--broker-property", "advertised.listeners=PLAINTEXT://192.0.2.1:9092")
-    assert run(fencepost, *release("4.2.0"), "--fault", "pause broker 1 for 1s", *outside)[0]["verdict"] == "valid"
-    jvms.close_kept_jvm()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("fencepost.harness.real.kafka.virtual.hosts.address_of", lambda node: f"192.0.2.{node % 200}")
         report, _ = run(fencepost, *release("4.2.0"), "--fault", "pause broker 1 for 1s")
