@@ -16,6 +16,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
+from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 from fencepost.model.configuration.shape import Shape
 
 UNCLEAN = "unclean.leader.election.enable"
@@ -68,6 +69,31 @@ def test_an_application_keeps_the_stored_cluster(tmp_path: Path, capsys: pytest.
     assert capsys.readouterr().err.endswith("which had min.insync.replicas=1\n")
     with pytest.raises(InputError, match="give it alone"):
         with_stored_cluster(replace(typed, schedule=(*typed.schedule, "lost-ack")))
+
+
+def application_options(folder: Path, spec: RunSpec, *words: str) -> ExecOptions:
+    (folder / "spec.json").write_text(json.dumps(replace(spec, faults=[]).to_data()))
+    parsed = exec_command.make_context("exec", ["--schedule", str(folder), *words, "app"])
+    return with_stored_cluster(ExecOptions.of(parsed.params))
+
+
+def test_an_application_keeps_the_settings_of_topics(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    spec = RunSpec(1, topic_config={"min.insync.replicas": "1", "retention.ms": "9"}, flaws=("KAFKA-1211",))
+    options = application_options(tmp_path, spec, "--topic=orders", "--topic-config=retention.ms=7")
+    assert options.topic_config == ("min.insync.replicas=1", "retention.ms=7")
+    assert capsys.readouterr().err.endswith("which had retention.ms=9, its release's flaws\n")
+    with pytest.raises(InputError, match="name yours with --topic"):
+        application_options(tmp_path, spec)
+
+
+@pytest.mark.parametrize(
+    "spec", [RunSpec(1, excuses=False), RunSpec(1, shape=Shape(controllers=5)), RunSpec(1).with_release("3.9")]
+)
+def test_a_second_schedule_drops_no_part_of_a_stored_cluster(tmp_path: Path, spec: RunSpec) -> None:
+    with pytest.raises(InputError, match="give it alone"):
+        application_options(tmp_path, spec, "--schedule=lost-ack")
+    usual = RunSpec(1).with_release(FOR_REAL_CLIENTS["kraft"].name)
+    assert len(application_options(tmp_path, usual, "--schedule=lost-ack").schedule) == 2
 
 
 @pytest.mark.parametrize("text", ['{"faults": [], "faults": []}', '[{"kind": "kill", "at": "1s", "at": "2s"}]'])

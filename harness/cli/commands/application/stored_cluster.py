@@ -16,6 +16,7 @@ from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json
 from fencepost.model.configuration.known import KAFKA_VERSION
+from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 from fencepost.model.configuration.shape import Shape
 
 _Own = TypeVar("_Own", bound=ApplicationOptions)
@@ -26,10 +27,14 @@ def with_stored_cluster(options: _Own) -> _Own:
     for text in options.schedule:
         file = Path(text, SPEC) if Path(text).is_dir() else Path(text)
         if file.is_file() and is_spec(data := read_json(file)) and "target" not in data:
-            merged = _merged(options, spec_from_data({**data, "faults": []}, str(file)), text)
+            stored = spec_from_data({**data, "faults": []}, str(file))
+            merged = _merged(options, stored, text)
             if len(options.schedule) == 1:
                 return merged
-            if any(getattr(merged, name) != getattr(options, name) for name in ("bugs", "broker_property", "brokers")):
+            differing = {name for name, value in vars(merged).items() if value != getattr(options, name)}
+            if stored.release == FOR_REAL_CLIENTS.get(stored.mode) and not stored.kafka_patch:
+                differing.discard("kafka_version")
+            if differing:
                 raise InputError(f"--schedule {text}: this stored run has a cluster of its own; give it alone")
     return options
 
@@ -53,10 +58,34 @@ def _merged(options: _Own, stored: RunSpec, source: str) -> _Own:
         parts["kafka_version"] = f"{stored.release.name}.{stored.kafka_patch}".removesuffix(".0")
     given = {name: value for name in parts if (value := getattr(options, name))}
     changes += [f"{name.replace('_', ' ')} {parts[name]}" for name in given if given[name] != parts[name]]
+    own_configs = {item.name: item.value for item in named("--topic-config", options.topic_config)}
+    configs = {name: value for name, value in stored.topic_config.items() if name not in own_configs}
+    if configs and not options.topics:
+        name, value = min(configs.items())
+        raise InputError(
+            f"--schedule {source}: its topics had {name}={value}; name yours with --topic to give them that"
+        )
+    changes += [
+        f"{name}={value}" for name, value in stored.topic_config.items() if own_configs.get(name, value) != value
+    ]
+    changes += _of_simulation_only(stored)
     if changes:
         remark(f"{source}: changed from the stored run, which had {', '.join(changes)}")
     values = parts | given | {"broker_property": (*map("=".join, settings.items()), *options.broker_property)}
+    values["topic_config"] = (*map("=".join, configs.items()), *options.topic_config)
     return replace(options, **values | ({"bugs": ()} if options.bugs == (NO_BUG,) else {}))
+
+
+def _of_simulation_only(stored: RunSpec) -> list[str]:
+    """Return the parts of a stored run that the cluster of an application cannot have."""
+    parts = {
+        "its release's flaws": stored.flaws,
+        "a plugin": stored.plugins or stored.user_rules,
+        "Kafka's own code": stored.kafka_code,
+        "racks": stored.shape.node_racks(),
+        "settings of ZooKeeper": stored.zookeeper_properties if stored.workload != [] else None,
+    }
+    return [words for words, part in parts.items() if part]
 
 
 def _own_settings(stored: RunSpec) -> dict[str, str]:
