@@ -22,7 +22,7 @@ from fencepost.harness.run_options.configuration_files import (
 from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
-from fencepost.harness.run_options.stored_run import changes_from, with_typed_options
+from fencepost.harness.run_options.stored_run import changes_from, with_missing_reads, with_typed_options
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.schedules.schedule_file import (
@@ -222,7 +222,12 @@ def build_spec(
 
         answer = answer._replace(spec=with_writable_topics(answer.spec, answer.topics))
     if stored is not None:  # a campaign has seeds of its own
-        differences += changes_from(replace(stored, seed=spec.seed) if is_campaign else stored, answer.spec, source)
+        changes = changes_from(replace(stored, seed=spec.seed) if is_campaign else stored, answer.spec, source)
+        has_other_code = (stored.plugins, stored.kafka_code) != (spec.plugins, spec.kafka_code)
+        if changes or has_other_code or is_campaign:
+            with_reads, remarks = with_missing_reads(answer.spec, source)
+            answer, changes = answer._replace(spec=with_reads), changes + remarks
+        differences += changes
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")

@@ -23,10 +23,13 @@ from fencepost.harness.simulation.spec.spec import (
     uses_tiered_topics,
     uses_transactions,
 )
+from fencepost.harness.simulation.spec.timing import phases
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.workload.clients import sent_as_configured
+from fencepost.harness.simulation.workload.final_reads import with_final_reads
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
+from fencepost.histories.text.plurals import count
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
@@ -57,7 +60,9 @@ def with_typed_options(
     given: the spec that the options describe by themselves.
     Raises InputError for a part of the stored run that no longer fits.
     """
-    has_other_times = options.has_own_cluster and stored.profile not in (AS_CONFIGURED, SHORTENED)
+    # A file of ZooKeeper alone says nothing of the brokers, whose defaults would change with the profile.
+    has_own_brokers = bool(options.files or options.bootstrap_server)
+    has_other_times = has_own_brokers and stored.profile not in (AS_CONFIGURED, SHORTENED)
     spec = replace(
         stored,
         mode=given.mode,
@@ -78,9 +83,16 @@ def with_typed_options(
     if _changed(stored.producer_properties, spec.producer_properties, "transactional.id") and kind == PLAIN:
         kind = options.workload_kind or TRANSACTIONS
     has_topics = configuration.described is not None and bool(configuration.described.topics)
-    if kind != _workload_kind(stored) or has_topics or _needs_other_operations(stored, spec):
-        return replace(spec, workload=None, workload_kind=kind)
-    return _with_fitting_operations(stored, spec)
+    is_written = any(operation.asked for operation in stored.operations)
+    is_replaced = is_written and bool(options.workload_kind)
+    if not (is_replaced or kind != _workload_kind(stored) or has_topics or _needs_other_operations(stored, spec)):
+        return _with_fitting_operations(stored, spec)
+    if is_written and not is_replaced:
+        raise InputError(
+            f"{source}: its hand-written operations cannot follow these options; repeat the run's own command with "
+            f"them, or add --workload {kind} for generated operations"
+        )
+    return replace(spec, workload=None, workload_kind=kind)
 
 
 def _shape(stored: Shape, given: Shape, options: SimulationOptions, configuration: Configuration) -> Shape:
@@ -189,6 +201,20 @@ def _with_fitting_operations(stored: RunSpec, spec: RunSpec) -> RunSpec:
     if _changed(stored.producer_properties, spec.producer_properties, *_OF_WRITES):
         operations = sent_as_configured(operations, config_of(spec).producer)
     return spec if operations == list(stored.operations) else spec.with_operations(operations)
+
+
+def with_missing_reads(spec: RunSpec, source: str) -> tuple[RunSpec, list[str]]:
+    """Return a changed run with a final read of all that it writes, and a note if it lacked one.
+
+    Shrinking removes the reads that the failure does not need. Without them, a change would pass and still lose data.
+    """
+    if spec.workload is None or spec.procedure is not None:
+        return spec, []
+    times = phases(spec.mode, spec.duration_us, config_of(spec), spec.shape)
+    operations = with_final_reads(list(spec.operations), spec.shape.clients, times)
+    if not (added := len(operations) - len(spec.operations)):
+        return spec, []
+    return spec.with_operations(operations), [f"{source}: added {count(added, 'final read')}, so that a loss shows"]
 
 
 def changes_from(stored: RunSpec, spec: RunSpec, source: str) -> list[str]:

@@ -113,6 +113,34 @@ def test_new_operations_are_announced(tmp_path: Path) -> None:
     assert notes.endswith("group.protocol consumer instead of the default; so the seed generates new operations")
 
 
+@pytest.mark.parametrize("option", ["--duration=40s", "--clients=3"])
+def test_hand_written_operations_are_replaced_only_on_request(tmp_path: Path, option: str) -> None:
+    with pytest.raises(InputError, match="hand-written operations cannot follow"):
+        repeated(tmp_path, "--schedule=kip-101", option)
+    for options in (f"{option} --workload=plain", "--workload=plain"):
+        spec, notes = repeated(tmp_path, "--schedule=kip-101", options)
+        assert not any(operation.get("asked") for operation in spec["workload"])
+        assert notes.endswith("so the seed generates new operations")
+
+
+def test_a_changed_run_gets_back_the_final_reads_that_shrinking_removed(tmp_path: Path) -> None:
+    whole = stored(CARELESS)
+    kept = [*operations(whole, "create-topic"), write := operations(whole, "produce")[0]]
+    (tmp_path / "spec.json").write_text(json.dumps(whole | {"workload": kept}))
+    assert not operations(built(f"--schedule={tmp_path}")[0], "final-read")
+    spec, notes = built(f"--schedule={tmp_path} --bug=none")
+    reads = [(read["topic"], read["partition"]) for read in operations(spec, "final-read")]
+    assert reads == [(write["topic"], write["partition"])]
+    assert "added 1 final read" in notes
+
+
+def test_a_file_of_zookeeper_leaves_the_brokers_alone(tmp_path: Path) -> None:
+    (tmp_path / "zoo.cfg").write_text("syncLimit=7\n")
+    line = f"{CARELESS} --mode=zk"
+    spec, _ = repeated(tmp_path, line, f"--zookeeper-properties={tmp_path}/zoo.cfg")
+    assert spec == stored(line) | {"zookeeper_properties": {"syncLimit": "7"}}
+
+
 def test_a_setting_that_its_file_has_lost_is_gone(tmp_path: Path) -> None:
     file, option = tmp_path / "server.properties", f"--server-properties={tmp_path}/server.properties"
     file.write_text("unclean.leader.election.enable=true\nmin.insync.replicas=1\n")
