@@ -204,7 +204,7 @@ def _with_fitting_operations(stored: RunSpec, spec: RunSpec) -> RunSpec:
 
 
 def with_missing_reads(spec: RunSpec, source: str) -> tuple[RunSpec, list[str]]:
-    """Return a changed run with a final read of all that it writes, and a note if it lacked one.
+    """Return a run that is to try a change with a final read of all that it writes, and a note if it lacked one.
 
     Shrinking removes the reads that the failure does not need. Without them, a change would pass and still lose data.
     """

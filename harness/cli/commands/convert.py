@@ -19,7 +19,7 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import PATH, TIME, Choice, FileOrName, IntRange, Text
 from fencepost.harness.run_options.given import Options, reads
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
-from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import InputError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import NameMapping, mapping_of
@@ -138,6 +138,7 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
     from fencepost.harness.results.report.writing import read_with_report
     from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.run_options.stored_run import with_missing_reads
     from fencepost.histories.formats import RUN, format_of
 
     to, output = options.to, options.output
@@ -146,7 +147,9 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
         if to == PYTEST:
-            _write(write_regression_test, spec_for_test(history), output)
+            spec, notes = with_missing_reads(spec_for_test(history), str(history))
+            remark(*notes)
+            _write(write_regression_test, spec, output)
         elif to == TEXT:
             _write_text(history, read_with_report(history, RunReport("unknown")), options)
         else:

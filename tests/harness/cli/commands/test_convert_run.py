@@ -1,6 +1,7 @@
 """A stored run as readable text and as a regression test, and the same run without its bug."""
 
 import io
+import json
 import runpy
 from pathlib import Path
 
@@ -45,6 +46,15 @@ def test_the_generated_test_fails_with_the_bug_only(fencepost: Command) -> None:
         runpy.run_path("generated.py")["test_the_run_breaks_no_rule"]()
     Path("fixed.py").write_text(Path("generated.py").read_text().replace("BUGS = ('ZOMBIE-CTRL',)", "BUGS = ()"))
     runpy.run_path("fixed.py")["test_the_run_breaks_no_rule"]()
+
+
+def test_the_generated_test_reads_back_what_a_shrunk_run_does_not(fencepost: Command) -> None:
+    spec = json.loads(Path(RUN, "spec.json").read_text())
+    spec["workload"] = [operation for operation in spec["workload"] if operation["f"] != "final-read"]
+    Path("shrunk.json").write_text(json.dumps(spec))
+    fencepost("run", "--schedule", "shrunk.json", "--store", "shrunk")
+    assert "final read" in fencepost("convert", "--store", "shrunk", "--to", "pytest", "-o", "generated.py")[2]
+    assert any(operation["f"] == "final-read" for operation in runpy.run_path("generated.py")["RUN"]["workload"])
 
 
 def test_a_stored_run_without_its_bug(fencepost: Command) -> None:
