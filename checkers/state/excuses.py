@@ -144,6 +144,13 @@ def removed_topic(state: SharedState, name: str) -> Excuses:
         yield Excuse(causes.DELETED_TOPIC, key_of(name), 0, END_OF_RUN)
 
 
+def unrenewed_epoch(state: SharedState, name: str, start: int) -> Excuses:
+    """ZooKeeper mode elects no leader in a topic that is being deleted, so a restarted one starts with an old ISR."""
+    if state.timeline.header.zookeepers:
+        for request in state.deletions(topic_of(name), topic_id_of(name)):
+            yield Excuse(causes.DELETED_TOPIC, key_of(name), request.invoked, End(start))
+
+
 def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Excuses:
     """ZooKeeper deletes a topic by its name, so an unfinished deletion can also remove the next topic of that name."""
     topic_ids = state.metadata.ids_of(topic)

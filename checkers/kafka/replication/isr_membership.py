@@ -40,6 +40,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.state import excuses
 from fencepost.checkers.state.change_decisions import REMOVE_FOLLOWER, public_instead
 from fencepost.checkers.state.metadata_view import PartitionChange, identity, max_batch_records
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -201,6 +202,9 @@ class IsrMembership(BaseChecker):
             self.compared(SUPERSET)
             uncounted = [node for node in state.isr if node not in leader.maximal]
             if uncounted and self.is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
+                old = excuses.unrenewed_epoch(self.state, partition.name, leader.event)
+                if self.is_excused(SUPERSET, old, event, partition.key):
+                    continue
                 self.report(
                     SUPERSET,
                     f"The controller's committed ISR of {partition.key} is {list(state.isr)} (partition "

@@ -251,3 +251,14 @@ def as_many_unclean_shutdowns_as_the_minimum(is_wrong):
     history.commit(history.change((1,), 1, last_known_elr=[]))
     history.leads(1, 2, (1,))
     return checked(history.header, history.events, "committed-records")
+
+
+@pair(causes.DELETED_TOPIC, "ReplicationQuorumSuperset")
+def restarted_leader_of_a_deleted_topic(is_wrong):
+    """It is sent the ISR from before its last expansion. Outside: it drops that member while it leads."""
+    history = Cluster(mode="zk", zookeepers=[201])
+    history.add(INVOKE, "delete-topic", process=9, key=TOPIC, value={})
+    history.dies(1)
+    history.leads(1, 0, (1, 2, 3) if is_wrong else (1, 2))
+    history.sees_isr(1, 0, 0, (1, 2))
+    return checked(history.header, history.events, "isr-membership")
