@@ -1,6 +1,7 @@
 """Names each rule of a test file or a `conftest.py` that no run has checked. Defining a rule does not switch it on."""
 
 import os
+import sys
 from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -8,7 +9,6 @@ from typing import Any, NamedTuple
 import pytest
 
 from fencepost.harness.property.context import context
-from fencepost.histories.user_rule import RULE_LOG
 
 _FROM_WORKER = "fencepost_rules"
 
@@ -31,6 +31,7 @@ class UnusedRules:
         self._collected: dict[Path, list[str]] = {}
         self._ran = set[str]()
         self._of_workers: list[_Unused] = []
+        self._checked = set[tuple[str, str]]()
         #: Each line of the summary, and whether it fails the session.
         self._lines: dict[str, bool] = {}
 
@@ -50,16 +51,20 @@ class UnusedRules:
         """Add what a worker of pytest-xdist has found."""
         unused, checked = getattr(node, "workeroutput", {}).get(_FROM_WORKER, ((), ()))
         self._of_workers += (_Unused(*rule) for rule in unused)
-        RULE_LOG.checked.update(map(tuple, checked))
+        self._checked.update(map(tuple, checked))
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         config = session.config
-        unused = self._unused(config)
+        unused = []
+        # A session that has not imported the module has no rules, and must not pay for the import.
+        if module := sys.modules.get("fencepost.histories.user_rule"):
+            self._checked |= module.RULE_LOG.checked
+            unused = self._unused(module.RULE_LOG.defined, config)
         if hasattr(config, "workeroutput"):
-            config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(RULE_LOG.checked)
+            config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(self._checked)
             return
         for file, name, tests in (*unused, *self._of_workers) if self._ran else ():
-            if (file, name) not in RULE_LOG.checked:
+            if (file, name) not in self._checked:
                 fails = tests is not None and self._ran.issuperset(tests)
                 advice = f"; add @pytest.mark.fencepost(user_rules=[{name}]) to a test" if fails else " in this session"
                 place = os.path.relpath(file, config.invocation_params.dir)
@@ -73,9 +78,9 @@ class UnusedRules:
         for line, fails in self._lines.items():
             terminalreporter.line(f"FAILED {line}" if fails else line, red=fails, yellow=not fails)
 
-    def _unused(self, config: pytest.Config) -> list[_Unused]:
+    def _unused(self, defined: set[tuple[str, str]], config: pytest.Config) -> list[_Unused]:
         found = []
-        for file, name in sorted(RULE_LOG.defined - RULE_LOG.checked):
+        for file, name in sorted(defined - self._checked):
             path = Path(file)
             if path.name == "conftest.py":
                 found.append(_Unused(file, name, self._tests_in(_test_files(path.parent, config), config)))
