@@ -47,7 +47,6 @@ _OPTIONS = (
 )
 #: The JVM would add these to its options.
 _FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
-_EXIT_S = 10
 
 
 class Said(NamedTuple):
@@ -135,7 +134,7 @@ class VirtualJvm:
         """End the JVM, and delete its files."""
         self._process.kill()
         with contextlib.suppress(OSError, ValueError):
-            self._process.communicate(timeout=_EXIT_S)
+            self._process.communicate()
         self._errors.close()
         shutil.rmtree(self._root, ignore_errors=True)
 

@@ -24,8 +24,9 @@ from fencepost.histories.workload import Op
 
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
-#: How often a server that exits is started again after the heal.
-_RESTARTS = 5
+#: How long each restart of a server that exits after the heal waits for the one before. Together they outlast a
+#: ZooKeeper session: a broker exits while the session of its killed process still has its id.
+_RESTART_DELAYS_US = (0, 3_000_000, 6_000_000, 12_000_000, 24_000_000)
 
 
 class RealCluster:
@@ -68,7 +69,8 @@ class RealCluster:
         self._running: dict[int, int] = {}
         #: How often each server was started.
         self.starts: Counter[int] = Counter()
-        self._restarts: Counter[int] = Counter()
+        #: When each server was started again after it had exited.
+        self._restarts_us: dict[int, list[int]] = {}
         #: The nodes whose current process has got SIGTERM.
         self._terminated: set[int] = set()
         #: Keeps the observer from taking a kill by the nemesis for an exit.
@@ -254,8 +256,11 @@ class RealCluster:
         outside: those that must stay down.
         """
         for node_id in self.starts:
-            if node_id not in outside and not self.is_running(node_id) and self._restarts[node_id] < _RESTARTS:
-                self._restarts[node_id] += 1
+            earlier_us = self._restarts_us.setdefault(node_id, [])
+            if node_id in outside or self.is_running(node_id) or len(earlier_us) == len(_RESTART_DELAYS_US):
+                continue
+            if self.clock.now_us >= max(earlier_us, default=0) + _RESTART_DELAYS_US[len(earlier_us)]:
+                earlier_us.append(self.clock.now_us)
                 self.start_node(node_id)
 
     def kill(self, node_id: int) -> None:

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
@@ -87,7 +88,7 @@ final class Member implements ConsumerRebalanceListener {
 
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-        if (!wantsRecords) consumer.pause(partitions);
+        if (!wantsRecords) setPaused(true);
         hasJoined = true;
         report("assigned", partitions);
     }
@@ -125,11 +126,7 @@ final class Member implements ConsumerRebalanceListener {
 
     private ConsumerRecords<byte[], byte[]> fetch(Duration time) throws Failure {
         try {
-            if (wantsRecords) {
-                consumer.resume(consumer.assignment());
-            } else {
-                consumer.pause(consumer.assignment());
-            }
+            setPaused(!wantsRecords);
             ConsumerRecords<byte[], byte[]> records = consumer.poll(time);
             if (!wantsRecords && !records.isEmpty()) throw new IllegalStateException("a paused partition has returned records");
             return records;
@@ -137,6 +134,29 @@ final class Member implements ConsumerRebalanceListener {
             if (!(failure instanceof RetriableException)) close();
             throw new Failure(failure, Certainty.IN_DOUBT);
         }
+    }
+
+    private void setPaused(boolean isPaused) {
+        while (true) {
+            Set<TopicPartition> paused = consumer.paused();
+            List<TopicPartition> others = consumer.assignment().stream().filter(one -> paused.contains(one) != isPaused).toList();
+            try {
+                if (others.isEmpty()) return;
+                if (isPaused) {
+                    consumer.pause(others);
+                } else {
+                    consumer.resume(others);
+                }
+                return;
+            } catch (IllegalStateException failure) {
+                requireUnassigned(others, failure);
+            }
+        }
+    }
+
+    /** With KIP-848, another thread takes partitions away while the consumer handles a call about them. */
+    private void requireUnassigned(List<TopicPartition> partitions, IllegalStateException failure) {
+        if (consumer.assignment().containsAll(partitions)) throw failure;
     }
 
     private void awaitJoin() throws Failure {
@@ -182,7 +202,11 @@ final class Member implements ConsumerRebalanceListener {
     /** Makes later polls begin at this offset again, unless the partition was given up meanwhile. */
     void rewind(String partition, long offset) {
         if (!positions.containsKey(partition)) return;
-        consumer.seek(Operation.partitionNamed(partition), positions.merge(partition, offset, Math::min));
+        try {
+            consumer.seek(Operation.partitionNamed(partition), positions.merge(partition, offset, Math::min));
+        } catch (IllegalStateException failure) {
+            requireUnassigned(List.of(Operation.partitionNamed(partition)), failure);
+        }
     }
 
     /** Returns the fields of a commit's invocation, or null if there is nothing to commit. */
