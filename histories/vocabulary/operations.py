@@ -295,7 +295,12 @@ class EntriesRead(MetadataRead):
 
 
 class DescribeConfig(EntriesRead, f="describe-config", key="topic"):
-    """Reads a topic's settings. `ok` has them in `entries`."""
+    """Reads a topic's settings. `ok` has them in `entries`.
+
+    On real servers, `overrides` names those that the topic has of its own. The others are the broker's defaults.
+    """
+
+    overrides: Sequence[str] | None = None
 
 
 class DescribeClient(EntriesRead, f="describe-client", key="user:name or client:name"):

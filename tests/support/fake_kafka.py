@@ -112,7 +112,9 @@ class FakeKafka:
             results=[
                 Answer(
                     error_code=library.UnknownTopicOrPartitionError.errno if settings is None else 0,
-                    configs=[Answer(name=name, value=value) for name, value in (settings or {}).items()],
+                    configs=[
+                        Answer(name=name, value=value, config_source=1) for name, value in (settings or {}).items()
+                    ],
                 )
             ]
         )

@@ -57,9 +57,16 @@ class ClientHistory:
         found = [[start + place, record] for place, record in enumerate(records)]
         self.ask("final-read", KEY, {}, {"records": found, "log_start_offset": start})
 
-    def leads(self, node: int, epoch: int, told_by: int = 1) -> None:
+    def leads(self, node: int, epoch: int, told_by: int = 1, key: str = KEY) -> None:
         value = {"topic_id": "t", "isr": [node], "replicas": [1, 2, 3], "told_by": told_by}
-        self.recorder.observe(self.now_us, "leader-seen", node, KEY, value, None, {"leader_epoch": epoch})
+        self.recorder.observe(self.now_us, "leader-seen", node, key, value, None, {"leader_epoch": epoch})
+
+    def commit(self, offset: int) -> None:
+        self.ask("commit-offsets", "g", {"offsets": {KEY: offset}}, {})
+
+    def wait(self, seconds: int) -> None:
+        for _ in range(seconds):
+            self.recorder.observe(self.now_us, "broker-polled", 1, None, {}, None, None)
 
     def heals(self, quiet_us: int = 10 * SECOND_US) -> None:
         self.recorder.fault(self.now_us, "heal", None, {"quiet_us": quiet_us})

@@ -1,263 +1,348 @@
-"""Checks that the final reads of a real cluster return the last write of each offset, topic and setting.
+"""Checks every read of an offset, a topic or a setting on a real cluster against the writes before it.
 
 Examples of violations:
 
-- CommittedOffsetReadable: a commit of offset 7 of orders-0 is acknowledged, and no other commit follows. The final read
-  returns 5. An offset that no client committed is a violation too.
-- AcknowledgedMetadataWrite: a topic is created, and the final read does not list it.
+- CommittedOffsetReadable: a commit of offset 7 of orders-0 is acknowledged, and no other commit follows. A fetch
+  returns 5, or a new consumer begins there. An offset that no client committed is a violation too.
+- AcknowledgedMetadataWrite: a topic is created, and a read lists no such topic, or one with another id. A setting is
+  removed, and a read shows it again.
 
-*CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A write may be the last one unless another acknowledged write
+*CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A read may return a write unless another acknowledged write
 began after its acknowledgement. An indeterminate write may take effect at any time, or never. The verdict is UNKNOWN if
-a read omits a written offset or setting.
+the final reads omit a written offset or setting.
+
+*CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A final offset fetch is never stale. A stable one may be only
+while a running broker has not learnt that it no longer coordinates the group. Any other read may be stale for 5 s after
+the write. Unless it is the last one, it may also be stale during a fault on a server, and afterwards: for a broker's
+session timeout and 5 s after a stop, and for at least 35 s after another fault. Such reads count as not checked.
 
 *CommittedOffsetReadable.* A transaction writes its offsets. With auto-commit, the position after each poll counts as an
-indeterminate write.
+indeterminate write, and so does 0. Only a consumer at `read_committed` is taken to fetch stable offsets.
 
-*AcknowledgedMetadataWrite.* Brokers may have stale metadata, so a read must reflect only the writes that were
-acknowledged 5 s before it began.
+*AcknowledgedMetadataWrite.* A creation writes each of the topic's settings. Older histories lack the source of a
+setting. If one shows a removed value there, and nothing tells whether that is the default, the verdict is UNKNOWN.
 """
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from functools import cached_property
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.black_box.consumer_starts import ConsumerStarts, Start
+from fencepost.checkers.kafka.black_box.lagging_servers import (
+    GRACE_US,
+    Period,
+    periods_of_deposed_coordinators,
+    periods_of_faults,
+)
+from fencepost.checkers.kafka.black_box.written_values import (
+    NO_OFFSET,
+    OffsetPlace,
+    Place,
+    SettingPlace,
+    Special,
+    TopicPlace,
+    Write,
+    normalised,
+    offsets_of,
+    overwriting,
+)
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
+from fencepost.checkers.state import excuses
+from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
-GRACE_US = 5_000_000
-#: The two values of a topic. Its id is not compared.
-_PRESENT, _ABSENT = "present", "absent"
-#: The value of a deleted setting. It matches any value, because the broker's default is unknown.
-_DEFAULT = "its default"
-#: What Kafka answers for a partition without a committed offset.
-_NO_OFFSET = -1
 _Writing = ev.CommitOffsets | ev.CreateTopic | ev.DeleteTopic | ev.AlterConfig
-_Reading = ev.FinalOffsets | ev.DescribeTopics | ev.DescribeConfig
+_Reading = ev.OffsetFetch | ev.DescribeTopics | ev.DescribeConfig
+_Consuming = ev.Poll | ev.Txn | ev.Subscribe
 
 
-@dataclass(frozen=True, slots=True)
-class _Offset:
-    """A group's committed offset of a partition."""
+class _Read(NamedTuple):
+    """One value that a client has read, between the events `began` and `ended`.
 
-    group: str
-    partition: str
-
-    @property
-    def topic(self) -> str:
-        return topic_of(self.partition)
-
-    def __str__(self) -> str:
-        return f"the offset of {self.partition} in group {self.group}"
-
-
-@dataclass(frozen=True, slots=True)
-class _Topic:
-    """Whether a topic exists."""
-
-    topic: str
-
-    def __str__(self) -> str:
-        return f"topic {self.topic}"
-
-
-@dataclass(frozen=True, slots=True)
-class _Setting:
-    """One setting of a topic."""
-
-    topic: str
-    name: str
-
-    def __str__(self) -> str:
-        return f"{self.name} of topic {self.topic}"
-
-
-#: What is written and read.
-Place = _Offset | _Topic | _Setting
-
-
-@dataclass(slots=True)
-class _Write:
-    """The value that an operation wrote to an offset, a topic or a setting.
-
-    answer: None if the write is indeterminate.
+    is_stable: it must reflect every write that was acknowledged before it began.
+    is_start: a consumer began there. Markers may lie before its first record, so any lower offset fits.
     """
 
+    place: Place
     value: Any
-    invocation: Event
-    answer: Event | None
+    began: Event
+    ended: Event
+    is_stable: bool = False
+    is_start: bool = False
 
 
 class KeptWrites(BaseChecker):
-    """Checks that the final reads return the last write of each offset, topic and setting."""
+    """Checks that each read returns the last write of its offset, topic or setting."""
 
     name = "kept-writes"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (READABLE, ACKNOWLEDGED)
     other_claims = MappingProxyType({ACKNOWLEDGED: ClaimKind.METADATA_CONSISTENCY})
     targets = (HistorySource.REAL_KAFKA,)
+    needs: frozenset[str] = frozenset()  # consumers need not report their rebalances
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        if header.consumer_properties.get("enable.auto.commit") == "true":
-            self.consumes = frozenset({*(self.consumes or ()), ev.Poll.F})
+        self._commits_automatically = header.consumer_properties.get("enable.auto.commit") == "true"
         self._open: dict[int, Event] = {}
         #: Accounts for each acknowledged commit: it must be compared with a later read, or the verdict is UNKNOWN.
         self._balance = CommitBalance(header, state)
-        self._writes: dict[Place, list[_Write]] = {}
-        #: place -> (value, invocation, completion) of its last read
-        self._read: dict[Place, tuple[Any, Event, Event]] = {}
-        #: topic -> the names in the last answer about its settings
-        self._described: dict[str, frozenset[str]] = {}
+        self._writes: dict[Place, list[Write]] = {}
+        self._creations: list[tuple[ev.CreateTopic, Event | None]] = []
+        self._answers: list[tuple[Event, _Reading]] = []
+        self._consumers = ConsumerStarts(header)
+        self._starts: list[Start] = []
+
+    # --- the history --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_operation(self, event: _Writing | _Reading | ev.Txn | Event) -> None:
-        if event.process is None:
-            return
+    def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
+        self._consumers.rebalanced(event)
+
+    @handles()
+    def _on_operation(self, event: _Writing | _Reading | _Consuming) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
-        elif (invocation := self._open.pop(event.process, None)) is not None and event.type != FAIL:
+        invocation = event if event.type == INVOKE else self._open.pop(event.process, None)
+        if invocation is None:
+            return
+        if isinstance(event, _Consuming):
+            self._starts += self._consumers.starts_in(invocation, event)
+        if event.type not in (INVOKE, FAIL):
             self._complete(invocation, event)
 
     def _complete(self, invocation: Event, event: Event) -> None:
         answer = event if event.type == OK else None
         if isinstance(invocation, _Writing):
-            self._note(_values_written(invocation), invocation, answer)
+            self._note_write(invocation, answer)
             # An earlier attempt got no response, and is an indeterminate write of its own.
             if isinstance(answer, _Writing) and answer.may_act_later:
-                self._note(_values_written(invocation), invocation, None)
+                self._note_write(invocation, None)
             if isinstance(invocation, ev.CommitOffsets) and isinstance(answer, ev.CommitOffsets):
                 self._balance.acknowledged(invocation, answer)
         elif isinstance(event, ev.Txn):
-            self._note(_offsets(event.group, event.offsets), invocation, answer)
+            self._note(offsets_of(event.group, event.offsets), invocation, answer)
             if answer:
                 self._balance.transaction_committed(invocation, event)
-        elif isinstance(event, ev.Poll) and answer:
+        elif isinstance(event, ev.Poll) and answer and self._commits_automatically:
             positions = {partition: records[-1][0] + 1 for partition, records in event.records.items()}
-            self._note(_offsets(event.group, positions), invocation, None)
+            self._note(offsets_of(event.group, positions), invocation, None)
         elif isinstance(event, _Reading) and answer:
-            if isinstance(event, ev.DescribeConfig):
-                self._described[event.key] = frozenset(event.entries)
-            for place, value in _values_read(event, self._writes).items():
-                self._read[place] = (value, invocation, event)
+            self._answers.append((invocation, event))
+
+    def _note_write(self, write: _Writing, answer: Event | None) -> None:
+        values: dict[Place, Any]
+        if isinstance(write, ev.CommitOffsets):
+            values = offsets_of(write.key, write.offsets or {})
+        elif isinstance(write, ev.AlterConfig):
+            values = {SettingPlace(write.key, write.name): _written(write.value_)}
+        elif isinstance(write, ev.CreateTopic):
+            values = {
+                TopicPlace(write.key): (isinstance(answer, ev.CreateTopic) and answer.topic_id) or Special.PRESENT
+            }
+            self._creations.append((write, answer))
+        else:
+            values = {TopicPlace(write.key): Special.ABSENT}
+        self._note(values, write, answer)
 
     def _note(self, values: dict[Place, Any], invocation: Event, answer: Event | None) -> None:
         for place, value in values.items():
-            self._writes.setdefault(place, []).append(_Write(value, invocation, answer))
+            self._writes.setdefault(place, []).append(Write(value, invocation, answer))
+
+    def _add_settings_of_creations(self) -> None:
+        for creation, _ in self._creations:
+            for name in creation.configs or {}:
+                self._writes.setdefault(SettingPlace(creation.key, name), [])
+        for place in (place for place in self._writes if isinstance(place, SettingPlace)):
+            is_only_life = not self.state.lives.of(place.topic)[0].is_deleted
+            self._writes[place] += [
+                Write(_written((creation.configs or {}).get(place.name)), creation, answer, is_only_life)
+                for creation, answer in self._creations
+                if creation.key == place.topic
+            ]
+
+    def _reads_in(self, invocation: Event, event: _Reading) -> list[_Read]:
+        if isinstance(event, ev.OffsetFetch):
+            is_stable = event.require_stable or isinstance(event, ev.FinalOffsets)
+            offsets = offsets_of(event.key, event.offsets)
+            return [_Read(place, offset, invocation, event, is_stable) for place, offset in offsets.items()]
+        if isinstance(event, ev.DescribeTopics):
+            topics = (place for place in self._writes if isinstance(place, TopicPlace))
+            return [_Read(place, event.topics.get(place.topic, Special.ABSENT), invocation, event) for place in topics]
+        settings = ((SettingPlace(event.key, name), value) for name, value in event.entries.items())
+        return [_Read(place, value, invocation, event) for place, value in settings if place in self._writes]
+
+    # --- the checks ---------------------------------------------------------------------------------------------------
 
     def finish(self) -> Result:
         for invocation in self._open.values():
             if isinstance(invocation, _Writing):
-                self._note(_values_written(invocation), invocation, None)
-        deleted = {place.topic for place in self._writes if self.state.lives.lasting(place.topic) is None}
-        for place, writes in self._writes.items():
-            for write in writes:
-                if self._may_be_deleted(place, write.invocation.index):
-                    write.answer = None
-        for place, (value, reading, read) in self._read.items():
-            if place.topic not in deleted or isinstance(place, _Topic):
-                self._check_read(place, value, reading, read)
-        unread = [place for place in self._writes if place.topic not in deleted and self._is_unread(place)]
-        if unread:
+                self._note_write(invocation, None)
+        self._add_settings_of_creations()
+        reads = [read for answer in self._answers for read in self._reads_in(*answer)]
+        last = {read.place: read for read in reads if not isinstance(read.ended, ev.FetchOffsets)}
+        heal = self.state.faults.heal
+        for read in reads:
+            self._check(read, is_final=last.get(read.place) is read and (heal is None or read.began.index > heal.index))
+        for place, offset, since, poll in self._starts:
+            is_stable = poll.isolation_level == "read_committed"
+            self._check(_Read(place, offset, since, poll, is_stable, is_start=True), is_final=False)
+        if unread := [place for place in self._writes if self._is_unread(place, last)]:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"a write was not read back at the end: {unread[0]}{more}")
         for sentence in self._balance.settle(
-            self.claim_of(READABLE), lambda key, since: self._may_be_deleted(_Offset("", key), since)
+            self.claim_of(READABLE), lambda key, since: self._may_be_deleted(OffsetPlace("", key), since)
         ):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
 
-    def _may_be_deleted(self, place: Place, invoked: int) -> bool:
-        """Whether a topic's deletion can have taken with it an offset or a setting that was written from this event on.
+    def _may_be_deleted(self, place: OffsetPlace, invoked: int) -> bool:
+        """Whether a topic's deletion can have taken with it an offset that was written from this event on.
 
         A coordinator deletes offsets when it learns of the deletion, which can be after the next creation.
         """
-        if isinstance(place, _Topic):
-            return False
         life = self.state.lives.lasting(place.topic)
-        return life is None or invoked < (life.known_from if isinstance(place, _Offset) else life.begin)
+        return life is None or invoked < life.known_from
 
-    def _is_unread(self, place: Place) -> bool:
+    def _is_unread(self, place: Place, last: dict[Place, _Read]) -> bool:
         """Whether an offset or a setting has an acknowledged write, but the reads have omitted it."""
-        if all(write.answer is None for write in self._writes[place]):
+        life = self.state.lives.lasting(place.topic)
+        if life is None or isinstance(place, TopicPlace):
             return False
-        if isinstance(place, _Setting):
-            return place.topic in self._described and place.name not in self._described[place.topic]
-        return isinstance(place, _Offset) and place not in self._read
+        writes = [write for write in self._writes[place] if write.answer is not None]
+        if isinstance(place, OffsetPlace):
+            return place not in last and any(write.invocation.index >= life.known_from for write in writes)
+        described = [
+            read for _, read in self._answers if isinstance(read, ev.DescribeConfig) and read.key == place.topic
+        ]
+        is_omitted = bool(described) and place.name not in described[-1].entries
+        return is_omitted and any(write.invocation.index >= life.asked for write in writes)
 
-    def _check_read(self, place: Place, value: Any, reading: Event, read: Event) -> None:
-        """Check that a read's value is that of a write which may be the last. `reading` is the read's invocation."""
-        rule = READABLE if isinstance(place, _Offset) else ACKNOWLEDGED
+    def _writes_before(self, read: _Read) -> list[Write]:
+        """Return the writes that a read can have seen. An offset that a deletion may have taken is indeterminate."""
+        place = read.place
+        writes = [write for write in self._writes.get(place, ()) if write.invocation.index < read.ended.index]
+        if not isinstance(place, OffsetPlace) or read.ended.index < self.state.lives.of(place.topic)[0].end:
+            return writes
+        return [
+            write._replace(answer=None) if self._may_be_deleted(place, write.invocation.index) else write
+            for write in writes
+        ]
+
+    def _check(self, read: _Read, is_final: bool) -> None:
+        place, writes = read.place, self._writes_before(read)
+        rule, matches = READABLE if isinstance(place, OffsetPlace) else ACKNOWLEDGED, self._matcher(read, writes)
         self.compared(rule)
-        if isinstance(place, _Offset):
-            self._balance.compared(place.group, place.partition, reading)
-            until_us = reading.time_us
-        else:
-            until_us = reading.time_us - GRACE_US
-        writes = self._writes.get(place, [])
-        settled = [write for write in writes if write.answer is not None and write.answer.time_us < until_us]
-        if any(write.value in (value, _DEFAULT) and not _is_overwritten(write, settled) for write in writes):
-            return
-        if not settled:
-            if isinstance(place, _Offset) and value != _NO_OFFSET:
+        if isinstance(place, OffsetPlace):
+            self._balance.compared(place.group, place.partition, read.began)
+            if self._commits_automatically and matches(0):
+                return
+            if not matches(NO_OFFSET) and not any(matches(write.value) for write in writes):
+                words = f"a read returned {read.value} for {place}. No client has committed that offset."
                 self.report(
-                    READABLE,
-                    f"At {seconds(read.time_us)} a read returned {value} for {place}. No "
-                    "client has committed that offset.",
-                    read,
-                    (reading.index,),
-                    key=read.key,
+                    rule,
+                    f"At {seconds(read.ended.time_us)} {words}",
+                    read.ended,
+                    (read.began.index,),
+                    key=read.ended.key,
                 )
+                return
+        newer = overwriting(writes, matches, is_initial=isinstance(place, OffsetPlace) and matches(NO_OFFSET))
+        if newer is None or newer.answer is None or newer.answer.index > read.began.index:
             return
-        last = max(settled, key=lambda write: write.invocation.index)
-        assert last.answer is not None
-        done, change = f"set to {last.value}", "changed"
-        if isinstance(place, _Topic):
-            done, change = ("created", "deleted") if last.value == _PRESENT else ("deleted", "created")
+        if not self._may_be_stale(read, newer.answer, is_final):
+            self._report(read, newer.invocation, newer.answer, newer.value)
+
+    def _matcher(self, read: _Read, writes: Sequence[Write]) -> Callable[[Any], bool]:
+        """Return a function that says whether a written value explains the read."""
+        if isinstance(read.place, TopicPlace) and read.value is not Special.ABSENT:
+            has_id = read.value not in ("None", "")
+            return lambda value: value is not Special.ABSENT and (value in (Special.PRESENT, read.value) or not has_id)
+        if isinstance(read.place, SettingPlace) and isinstance(read.ended, ev.DescribeConfig):
+            text, overrides = normalised(read.value), read.ended.overrides
+            if overrides is not None:
+                shown = text if read.place.name in overrides else Special.DEFAULT
+                return lambda value: bool(value == shown)
+            may_be_default = self._may_be_default(read, text, writes)
+            return lambda value: value == text or (value is Special.DEFAULT and may_be_default)
+        return lambda value: bool(value <= read.value if read.is_start else value == read.value)
+
+    def _may_be_default(self, read: _Read, text: str, writes: Sequence[Write]) -> bool:
+        """For a read without the setting's source: whether its value can be the broker's default."""
+        assert isinstance(read.place, SettingPlace)
+        name = read.place.name
+        if all(write.value != text for write in writes):
+            return True
+        defaults = {
+            normalised(other.entries[name])
+            for _, other in self._answers
+            if isinstance(other, ev.DescribeConfig) and name in other.entries
+            if all(write.value is Special.DEFAULT for write in self._writes.get(SettingPlace(other.key, name), ()))
+        }
+        if defaults and not self.state.timeline.all(ev.AlterBrokerConfig):
+            return text in defaults
+        removal = overwriting(writes, lambda value: bool(value == text), is_initial=False)
+        is_late = removal and removal.answer and removal.answer.time_us + GRACE_US < read.began.time_us
+        if is_late and self.is_new(read.place):
+            self.gap(f"{read.place} is {read.value} again, and the history does not show whether that is the default")
+        return True
+
+    @cached_property
+    def _faults(self) -> list[Period]:
+        return periods_of_faults(self.header, self.state.timeline)
+
+    def _may_be_stale(self, read: _Read, written: Event, is_final: bool) -> bool:
+        """Whether an exception lets the read miss a write that was acknowledged before it began."""
+        place, about = read.place, str(read.place)
+        periods = [] if is_final or read.is_stable else self._faults
+        if isinstance(place, OffsetPlace) and not isinstance(read.ended, ev.FinalOffsets):
+            periods = [*periods, *periods_of_deposed_coordinators(self.header, self.state.timeline, place.group)]
+        found = [] if read.is_stable else [*excuses.not_yet_due(about, written, written.time_us + GRACE_US)]
+        for period in periods:
+            found += excuses.recent_fault(about, period.until_us) if period.from_us <= read.ended.time_us else ()
+        rule = READABLE if isinstance(place, OffsetPlace) else ACKNOWLEDGED
+        return self.is_excused(rule, found, read.ended, about, began=read.began)
+
+    def _report(self, read: _Read, invocation: Event, answer: Event, value: Any) -> None:
+        place, shown = read.place, f"a read showed that {read.place} is {read.value}"
+        done, change = f"it was set to {value}", "changed"
+        if isinstance(place, TopicPlace):
+            is_listed = read.value is not Special.ABSENT
+            shown = f"a read showed that {place} is {f'present with the id {read.value}' if is_listed else 'absent'}"
+            with_id = f" with the id {value}" if is_listed else ""
+            done, change = (
+                ("it was deleted", "created") if value is Special.ABSENT else (f"it was created{with_id}", "deleted")
+            )
+        elif read.is_start and isinstance(place, OffsetPlace):
+            shown, done = (
+                f"a consumer began to read {place.partition} at offset {read.value}",
+                f"{place} was set to {value}",
+            )
         message = (
-            f"At {seconds(read.time_us)} a read showed that {place} is {value}. But it was {done}, with an "
-            f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since."
+            f"At {seconds(read.ended.time_us)} {shown}. But {done}, with an acknowledgement at "
+            f"{seconds(answer.time_us)}, and no client is known to have {change} it since."
         )
-        reason = self.report(
-            rule, message, read, (last.invocation.index, last.answer.index, reading.index), key=read.key
-        )
-        self._balance.lost(last.answer.index, reason)
+        evidence = (invocation.index, answer.index, read.began.index)
+        if not isinstance(place, OffsetPlace):
+            self.report(ACKNOWLEDGED, message, read.ended, evidence, key=read.ended.key)
+        elif read.is_start:  # after a loss, the committed offset may be beyond the end of the log
+            cause = loss_at(self.state, place.partition, value - 1)
+            self.report(READABLE, message, read.ended, evidence, key=place.group, cause=cause)
+        else:
+            self._balance.lost(answer.index, self.report(READABLE, message, read.ended, evidence, key=place.group))
 
 
-def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
-    """Return whether an acknowledged write began after this one was acknowledged."""
-    answer = write.answer
-    return answer is not None and any(other.invocation.index > answer.index for other in settled)
-
-
-def _offsets(group: str | None, offsets: Mapping[str, int]) -> dict[Place, Any]:
-    return {_Offset(group or "", partition): offset for partition, offset in offsets.items()}
-
-
-def _values_written(write: _Writing) -> dict[Place, Any]:
-    if isinstance(write, ev.CommitOffsets):
-        return _offsets(write.key, write.offsets or {})
-    if isinstance(write, ev.AlterConfig):
-        return {_Setting(write.key, write.name): _DEFAULT if write.value_ is None else str(write.value_)}
-    return {_Topic(write.key): _PRESENT if isinstance(write, ev.CreateTopic) else _ABSENT}
-
-
-def _values_read(read: _Reading, written: Iterable[Place]) -> dict[Place, Any]:
-    if isinstance(read, ev.FinalOffsets):
-        return _offsets(read.key, read.offsets)
-    if isinstance(read, ev.DescribeConfig):
-        return {_Setting(read.key, name): str(setting) for name, setting in read.entries.items()}
-    topics = [place for place in written if isinstance(place, _Topic)]
-    return {place: _PRESENT if place.topic in read.topics else _ABSENT for place in topics}
+def _written(setting: object) -> str | Special:
+    return Special.DEFAULT if setting is None else normalised(setting)

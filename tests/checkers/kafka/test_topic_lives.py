@@ -101,6 +101,7 @@ def test_a_final_read_with_deleted_records_is_not_valid() -> None:
 def test_an_unanswered_deletion_may_remove_the_next_topic(listed: str, broken: list[str]) -> None:
     history = recreated(INFO)
     history.produce("c", 0)
+    history.ask("create-topic", "orders", {}, {}, type_=INFO)
     history.produce("d", 0)
     history.final("d")
     history.ask("describe-topics", None, {}, {"topics": {"orders": listed}})

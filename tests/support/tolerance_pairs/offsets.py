@@ -5,6 +5,7 @@ from typing import Any
 from checked_history import results_of
 from coordinator_history import PLACE, Coordinator
 from partition_history import KEY, TOPIC, TOPIC_ID
+from real_history import ClientHistory
 from tolerated_history import OFFSETS, SECOND, Cluster, checked
 
 from fencepost.checkers.core.findings import Result
@@ -282,3 +283,41 @@ def tombstone_of_a_group_that_was_joined_during_its_batch(is_wrong):
     history.begin(1)
     history.decide("offset-expired", 1, of=None, **PLACE, batched_us=history.now_us + is_wrong)
     return results_of(history.header, history.recorder.events, Generations)
+
+
+def _stale_on_real_brokers(history: ClientHistory, is_stable: bool) -> list[Result]:
+    history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": is_stable}, {"offsets": {KEY: -1}})
+    history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: 3}})
+    return checked(history.header, history.recorder.events, "kept-writes")
+
+
+@pair(causes.NOT_YET_DUE, "CommittedOffsetReadable")
+def fetch_on_real_brokers_soon_after_the_commit(is_wrong):
+    """Outside: it begins 6 s after the commit."""
+    history = ClientHistory()
+    history.commit(3)
+    history.wait(4 + is_wrong)
+    return _stale_on_real_brokers(history, is_stable=False)
+
+
+@pair(causes.POSTPONED, "CommittedOffsetReadable")
+def fetch_on_real_brokers_after_a_kill(is_wrong):
+    """Outside: it begins 15 s after the fault has ended, with a session timeout of 9 s."""
+    history = ClientHistory()
+    history.commit(3)
+    history.recorder.fault(history.now_us, "kill", 2, {"nodes": [2], "duration_us": SECOND})
+    history.wait(14 + is_wrong)
+    return _stale_on_real_brokers(history, is_stable=False)
+
+
+@pair(causes.POSTPONED, "CommittedOffsetReadable")
+def stable_fetch_from_a_deposed_coordinator(is_wrong):
+    """Outside: it had learnt of its successor 3 s before."""
+    history, key = ClientHistory(), "__consumer_offsets-0"
+    history.leads(1, 0, key=key)
+    history.leads(2, 1, told_by=2, key=key)
+    history.commit(3)
+    history.wait(10)
+    history.leads(2, 1, told_by=1, key=key)
+    history.wait(1 + is_wrong)
+    return _stale_on_real_brokers(history, is_stable=True)

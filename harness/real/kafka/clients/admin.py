@@ -33,6 +33,7 @@ from fencepost.model.protocol import errors
 
 _PREFERRED, _UNCLEAN = 0, 1
 _SET, _DELETE = 0, 1
+_DYNAMIC_TOPIC_CONFIG = 1
 #: After these errors the client is closed, because the library would keep using its cached coordinator or controller.
 _OUTDATED = (
     errors.NOT_COORDINATOR,
@@ -180,7 +181,9 @@ class AdminOperations:
         return {}
 
     def _describe_config(self, operation: Op) -> dict[str, Any]:
-        return {"entries": topic_settings(self.client, operation.key)}
+        entries = _topic_settings(self.client, operation.key)
+        overrides = sorted(entry.name for entry in entries if entry.config_source == _DYNAMIC_TOPIC_CONFIG)
+        return {"entries": {entry.name: entry.value for entry in entries}, "overrides": overrides}
 
     def _create_acl(self, operation: Op) -> dict[str, Any]:
         raise_first_error(self.client.create_acls([ACL(*_entry(operation))])["failed"])
@@ -198,12 +201,12 @@ class AdminOperations:
         return {"offsets": {f"{place.topic}-{place.partition}": found.offset for place, found in answer.items()}}
 
 
-def topic_settings(client: KafkaAdminClient, topic: str) -> dict[str, Any]:
+def _topic_settings(client: KafkaAdminClient, topic: str) -> list[Any]:
     """Return all settings of a topic. Raises the broker's error, which the library's `describe_configs` ignores."""
     (result,) = send(client, DescribeConfigsRequest(resources=[(ConfigResourceType.TOPIC, topic, None)])).results
     if result.error_code:
         raise for_code(result.error_code)()
-    return {entry.name: entry.value for entry in result.configs}
+    return list(result.configs)
 
 
 def _identified(topic: dict[str, Any]) -> dict[str, Any]:

@@ -105,10 +105,12 @@ final class Administration {
     private Map<String, Object> describeConfig() throws Failure, InterruptedException {
         ConfigResource topic = new ConfigResource(ConfigResource.Type.TOPIC, operation.key());
         Map<String, String> entries = new TreeMap<>();
+        List<String> overrides = new ArrayList<>();
         for (ConfigEntry entry : await(admin.describeConfigs(List.of(topic)).all()).get(topic).entries()) {
             entries.put(entry.name(), entry.value());
+            if (entry.source() == ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG) overrides.add(entry.name());
         }
-        return Map.of("entries", entries);
+        return Messages.fields("entries", entries, "overrides", overrides.stream().sorted().toList());
     }
 
     private void alter(ConfigResource resource) throws Failure, InterruptedException {

@@ -1,0 +1,149 @@
+"""Every read of a real cluster is checked, and not only the last one. The exceptions are in `tolerance_pairs`."""
+
+import gzip
+import random
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from real_history import KEY, ClientHistory
+
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INFO, OK, Event
+from fencepost.histories.history import read_history
+
+READABLE, ACKNOWLEDGED = "CommittedOffsetReadable", "AcknowledgedMetadataWrite"
+RECORDED = Path(__file__).with_name("real_reads.jsonl.gz")
+
+
+def broken(history: ClientHistory) -> list[str]:
+    return [str(violation.rule) for violation in history.results()["kept-writes"].violations]
+
+
+@pytest.mark.parametrize(("offset", "rules"), [(5, []), (3, [READABLE]), (-1, [READABLE]), (9, [READABLE])])
+def test_a_stable_fetch_is_not_stale_even_during_a_fault(offset: int, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.recorder.fault(0, "pause", 2, {"nodes": [2], "duration_us": 60_000_000})
+    history.commit(3)
+    history.commit(5)
+    history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": True}, {"offsets": {KEY: offset}})
+    history.commit(9)
+    history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: 9}})
+    assert broken(history) == rules
+
+
+@pytest.mark.parametrize("reports_rebalances", [False, True])
+@pytest.mark.parametrize(("first", "rules"), [(2, []), (4, []), (1, [READABLE])])
+def test_a_consumer_begins_at_the_committed_offset(reports_rebalances: bool, first: int, rules: list[str]) -> None:
+    history = ClientHistory(clients=[1001, 1002], observations=["consumer-rebalanced"] * reports_rebalances)
+    history.poll((0, "a"), (1, "b"))
+    history.commit(2)
+    history.wait(6)
+    if reports_rebalances:
+        value = {"consumer": "c", "member": "m", "how": "assigned", "partitions": [KEY]}
+        history.recorder.observe(history.now_us, "consumer-rebalanced", 1002, "g", value, None, None)
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[first, "x"]]}}, process=1)
+    assert broken(history) == rules
+
+
+def test_a_consumer_that_only_goes_on_has_fetched_no_offset() -> None:
+    history = ClientHistory(clients=[1001, 1002])
+    history.poll((0, "a"))
+    history.commit(5)
+    history.wait(6)
+    history.poll((1, "b"))
+    history.poll((2, "c"))
+    assert broken(history) == []
+
+
+@pytest.mark.parametrize(
+    ("listed", "rules"), [({"t": "new"}, []), ({"t": "old"}, [ACKNOWLEDGED]), ({}, [ACKNOWLEDGED])]
+)
+def test_a_topic_keeps_the_id_of_its_creation(listed: dict[str, str], rules: list[str]) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {}, {"topic_id": "old"})
+    history.ask("delete-topic", "t", {}, {})
+    history.ask("create-topic", "t", {}, {"topic_id": "new"})
+    history.wait(6)
+    history.ask("describe-topics", None, {}, {"topics": listed})
+    history.ask("describe-topics", None, {}, {"topics": {"t": "new"}})
+    assert broken(history) == rules
+
+
+def described(history: ClientHistory, value: str, is_own: bool | None, topic: str = "t") -> None:
+    history.wait(6)
+    source = {} if is_own is None else {"overrides": ["ratio"] * is_own}
+    history.ask("describe-config", topic, {}, {"entries": {"ratio": value}, **source})
+
+
+@pytest.mark.parametrize("outcome", [OK, INFO])
+@pytest.mark.parametrize(("value", "is_own", "rules"), [("0.5", True, []), ("0.5", False, [ACKNOWLEDGED])])
+def test_the_settings_of_a_creation_are_kept(outcome: str, value: str, is_own: bool, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {"configs": {"ratio": "0.50"}}, {}, type_=outcome)
+    if outcome == INFO:  # a creation without an answer cannot undo a later change
+        history.ask("create-topic", "t", {}, {}, type_=INFO)
+        history.ask("alter-config", "t", {"name": "ratio", "value": "0.5"}, {})
+    described(history, value, is_own)
+    assert broken(history) == rules
+
+
+@pytest.mark.parametrize("removal", ["alter-config", "delete-topic"])
+@pytest.mark.parametrize(
+    ("is_own", "default", "verdict"),
+    [
+        (False, None, "valid"),
+        (True, None, "invalid"),
+        (None, "7", "valid"),
+        (None, "1", "invalid"),
+        (None, None, "unknown"),
+    ],
+)
+def test_a_removed_setting_stays_removed(removal: str, is_own: bool | None, default: str | None, verdict: str) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {"configs": {"ratio": "7"}}, {})
+    history.ask(removal, "t", {"name": "ratio", "value": None} if removal == "alter-config" else {}, {})
+    if removal == "delete-topic":
+        history.ask("create-topic", "t", {}, {})
+    if default is not None:
+        described(history, default, None, "other")
+    described(history, "7", is_own)
+    assert history.results()["kept-writes"].verdict == verdict
+
+
+def harmful_edits(events: list[Event]) -> Iterator[tuple[Event, dict[str, Any]]]:
+    """Yield each read with a value that an acknowledged write had replaced at least 6 s before."""
+    for read in (event for event in events if event.type == OK):
+        old = [event for event in events if event.type == OK and event.time_us < read.time_us - 6_000_000]
+        created = {event.key for event in old if isinstance(event, ev.CreateTopic)} & {"orders", "payments", "clicks"}
+        if isinstance(read, ev.OffsetFetch):
+            commits = (event for event in old if isinstance(event, ev.CommitOffsets) and event.key == read.key)
+            for partition in sorted({partition for commit in commits for partition in commit.offsets or ()}):
+                yield read, {"offsets": {**read.offsets, partition: -1}}
+        elif isinstance(read, ev.DescribeTopics):
+            for topic in sorted(created):
+                yield read, {"topics": {name: id_ for name, id_ in read.topics.items() if name != topic}}
+                yield read, {"topics": {**read.topics, topic: "another id"}}
+        elif isinstance(read, ev.DescribeConfig) and read.key in created:
+            yield read, {"entries": {**read.entries, "retention.bytes": "-1"}, "overrides": []}
+
+
+def test_each_harmful_edit_of_one_read_in_a_recorded_history_is_invalid(tmp_path: Path) -> None:
+    """The history is that of Kafka 4.2.0 with one short pause of a client, and retention.bytes for its topics."""
+    path = tmp_path / "history.jsonl"
+    path.write_bytes(gzip.decompress(RECORDED.read_bytes()))
+    history = read_history(path)
+    events = list(history.events)
+
+    def violations(edited: list[Event]) -> list[int]:
+        (result,) = (one for one in run_checkers(history.header, edited) if one.checker == "kept-writes")
+        return [violation.events[-1] for violation in result.violations]
+
+    edits = list(harmful_edits(events))
+    assert violations(events) == []
+    assert {read.f for read, _ in edits} == {"fetch-offsets", "final-offsets", "describe-topics", "describe-config"}
+    for read, change in random.Random(1).sample(edits, 25):
+        edited = [read._replace(value=read.value | change) if event is read else event for event in events]
+        assert read.index in violations(edited), (read, change)
