@@ -34,7 +34,7 @@ class UserRule:
     file: where it is defined. It is only shown: a stored run must never cause code to be loaded.
     digest: that of the file, if it was loaded from one. A campaign does not resume with a rule that has changed.
     code: the function or the class. None if a stored run names the rule, and the user has not given it.
-    path: the absolute form of `file`; not stored.
+    path, line: the absolute form of `file`, and where in it the function or `on_event` begins; not stored.
     """
 
     name: str
@@ -44,6 +44,12 @@ class UserRule:
     code: Callable[..., Any] | None = field(default=None, compare=False, repr=False)
     is_class: bool = field(default=False, compare=False, repr=False)
     path: str = field(default="", compare=False, repr=False)
+    line: int = field(default=0, compare=False, repr=False)
+
+    @property
+    def definition(self) -> tuple[str, int, str]:
+        """The path, the line and the name. They tell apart the rules of one name, such as those inside two tests."""
+        return self.path, self.line, self.name
 
     @property
     def missing_words(self) -> str:
@@ -64,10 +70,10 @@ class UserRule:
 
 @dataclass(slots=True)
 class RuleLog:
-    """The file and the name of each rule that this process has defined, and of those that a run has checked."""
+    """The `definition` of each rule that this process has defined, and of those that a run has checked."""
 
-    defined: set[tuple[str, str]] = field(default_factory=set)
-    checked: set[tuple[str, str]] = field(default_factory=set)
+    defined: set[tuple[str, int, str]] = field(default_factory=set)
+    checked: set[tuple[str, int, str]] = field(default_factory=set)
 
 
 RULE_LOG = RuleLog()
@@ -82,7 +88,7 @@ def user_rule(code: Callable[..., Any]) -> UserRule:
 
     A function gets the whole history at the end of a run. A class has one instance in each run, which gets the events
     as they happen, and may have `on_end(check)`. The first paragraph of the docstring is the rule's statement.
-    Raises InputError for anything else.
+    Raises InputError for anything else, and if the rule would hide an earlier one of its file.
     """
     is_class = inspect.isclass(code)
     function = getattr(code, ON_EVENT, None) if is_class else code
@@ -93,9 +99,15 @@ def user_rule(code: Callable[..., Any]) -> UserRule:
             raise InputError(f"@user_rule: {code.__name__}.{name} is never called; only {ON_EVENT} and {ON_END} are")
     statement = " ".join((inspect.getdoc(code) or "").partition("\n\n")[0].split())
     file = os.path.relpath(function.__code__.co_filename)
-    path = os.path.realpath(file)
-    RULE_LOG.defined.add((path, code.__name__))
-    return UserRule(code.__name__, statement, file, code=code, is_class=is_class, path=path)
+    path, line = os.path.realpath(file), function.__code__.co_firstlineno
+    rule = UserRule(code.__name__, statement, file, code=code, is_class=is_class, path=path, line=line)
+    hidden = function.__globals__.get(code.__qualname__)
+    if isinstance(hidden, UserRule) and hidden.path == path and hidden.line < line:
+        raise InputError(
+            f"@user_rule: {file}: two rules have the name {rule.name}, in lines {hidden.line} and {line}; rename one"
+        )
+    RULE_LOG.defined.add(rule.definition)
+    return rule
 
 
 def with_code(named: Iterable[UserRule], given: Iterable[UserRule]) -> tuple[UserRule, ...]:

@@ -43,7 +43,7 @@ class UserChecker:
     def finish(self) -> Result:
         """Return the result. Call it once, after the last event."""
         name = self._rule.name
-        RULE_LOG.checked.add((self._rule.path, name))
+        RULE_LOG.checked.add(self._rule.definition)
         if self._rule.code is None:
             self._claim.leave_open(Gap(GapKind.NOT_CHECKED, self._rule.missing_words))
         elif any(isinstance(event, QuietEnd) for event in reversed(self._events)):

@@ -20,6 +20,7 @@ class _Unused(NamedTuple):
     """
 
     file: str
+    line: int
     name: str
     tests: list[str] | None
 
@@ -31,7 +32,7 @@ class UnusedRules:
         self._collected: dict[Path, list[str]] = {}
         self._ran = set[str]()
         self._of_workers: list[_Unused] = []
-        self._checked = set[tuple[str, str]]()
+        self._checked = set[tuple[str, int, str]]()
         #: Each line of the summary, and whether it fails the session.
         self._lines: dict[str, bool] = {}
 
@@ -63,8 +64,8 @@ class UnusedRules:
         if hasattr(config, "workeroutput"):
             config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(self._checked)
             return
-        for file, name, tests in (*unused, *self._of_workers) if self._ran else ():
-            if (file, name) not in self._checked:
+        for file, line, name, tests in (*unused, *self._of_workers) if self._ran else ():
+            if (file, line, name) not in self._checked:
                 fails = tests is not None and self._ran.issuperset(tests)
                 advice = f"; add @pytest.mark.fencepost(user_rules=[{name}]) to a test" if fails else " in this session"
                 place = os.path.relpath(file, config.invocation_params.dir)
@@ -78,14 +79,14 @@ class UnusedRules:
         for line, fails in self._lines.items():
             terminalreporter.line(f"FAILED {line}" if fails else line, red=fails, yellow=not fails)
 
-    def _unused(self, defined: set[tuple[str, str]], config: pytest.Config) -> list[_Unused]:
+    def _unused(self, defined: set[tuple[str, int, str]], config: pytest.Config) -> list[_Unused]:
         found = []
-        for file, name in sorted(defined - self._checked):
+        for file, line, name in sorted(defined - self._checked):
             path = Path(file)
             if path.name == "conftest.py":
-                found.append(_Unused(file, name, self._tests_in(_test_files(path.parent, config), config)))
+                found.append(_Unused(file, line, name, self._tests_in(_test_files(path.parent, config), config)))
             elif path in self._collected:
-                found.append(_Unused(file, name, self._tests_in([path], config)))
+                found.append(_Unused(file, line, name, self._tests_in([path], config)))
         return found
 
     def _tests_in(self, files: list[Path], config: pytest.Config) -> list[str] | None:

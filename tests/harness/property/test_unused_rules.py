@@ -50,3 +50,14 @@ def test_a_rule_of_a_conftest_fails_a_run_of_all_tests_below_it(
     (tmp_path / "test_more.py").write_text(PLAIN)
     done = run_pytest(tmp_path, PLAIN, *options)
     assert (done.returncode, f"conftest.py: {NAMED}" in done.stdout) == (code, True), done.stdout
+
+
+def test_a_rule_that_hides_another_is_refused(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, RULE + RULE + USING)
+    assert done.returncode == pytest.ExitCode.INTERRUPTED, done.stdout
+    assert "two rules have the name has_events, in lines 5 and 12; rename one" in done.stdout
+
+
+def test_a_checked_rule_does_not_stand_for_another_of_its_name(tmp_path: Path) -> None:
+    done = run_pytest(tmp_path, RULE + USING + "\ndef test_with_its_own():" + RULE.replace("\n", "\n    "))
+    assert (done.returncode, NAMED in done.stdout) == (1, True), done.stdout
