@@ -135,6 +135,8 @@ class Count(StrEnum):
     EXPECTED_LOSSES = "expected_losses"
     #: Those of them that were sent with acks=0 or acks=1. No invariant promises these records.
     WEAK_LOSSES = "weak_losses"
+    #: The records with acks=0 or acks=1 that were read back or have expired.
+    WEAK_KEPT = "weak_kept"
     #: The log had it until retention or DeleteRecords removed it; or a commit, until a tombstone did.
     EXPIRED = "expired"
     #: Waived: no client could read it at the end, for example because its topic was deleted.
@@ -294,8 +296,9 @@ class Claim:
 
     @property
     def checked_data(self) -> int:
-        """The acknowledged records or commits whose fate is known, without the `weak_losses`."""
-        return self.counts[Count.ACKNOWLEDGED] - self.counts[Count.NOT_READ] - self.weak_losses
+        """The acknowledged records or commits whose fate is known. After `weak_losses`, only those with acks=all."""
+        weak = self.weak_losses + self.counts[Count.WEAK_KEPT] if self.weak_losses else 0
+        return self.counts[Count.ACKNOWLEDGED] - self.counts[Count.NOT_READ] - weak
 
     @property
     def status(self) -> Status:

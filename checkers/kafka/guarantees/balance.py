@@ -35,7 +35,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
         elif any(reader.why_absent(key, send, asked) is None for asked in lacking):
             unexplained[key] = unexplained.get(key, 0) + 1
         elif (key, record) in read_back:
-            claim.count(Count.READ_BACK)
+            _count_fate(claim, send, Count.READ_BACK)
         elif (absence := reader.why_absent(key, send, reads[-1][0] if reads else None)) is None:
             unexplained[key] = unexplained.get(key, 0) + 1
         else:
@@ -43,11 +43,17 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
             if absence.fate == Count.EXPECTED_LOSSES and absence.reason is not None:
                 _count_loss(claim, send, absence.reason.name)
             else:
-                claim.count(absence.fate)
+                _count_fate(claim, send, absence.fate)
             if absence.reason is not None:
                 claim.waive(absence.reason.name)
     for key, number in unexplained.items():
         yield f"the final read of {key} lacks {count(number, 'acknowledged record')}, and nothing explains that"
+
+
+def _count_fate(claim: Claim, send: Send, fate: Count) -> None:
+    claim.count(fate)
+    if fate in (Count.READ_BACK, Count.EXPIRED) and send.acks in (0, 1):
+        claim.count(Count.WEAK_KEPT)
 
 
 def _count_loss(claim: Claim, send: Send, reason: str | None) -> None:

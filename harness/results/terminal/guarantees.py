@@ -186,7 +186,7 @@ def _data_words(claim: Claim, has_faults: bool, in_pytest: bool) -> str:
     """Say how many of the promised records or commits were lost."""
     if not claim.counts[Count.ACKNOWLEDGED]:
         return "not tried: none was acknowledged to a client"
-    things = count(claim.checked_data, _noun(claim))
+    things = count(claim.checked_data, _noun(claim)) + (" with acks=all" if claim.weak_losses else "")
     if claim.promised_losses:
         return f"{claim.promised_losses:,} of {things} lost by design"
     if why := why_untried(claim, has_faults, in_pytest):

@@ -5,6 +5,8 @@ from copy import deepcopy
 import pytest
 from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
 
+from fencepost.checkers.core.claims import Count
+
 RULE = "PartitionLogLinearizable"
 
 
@@ -271,3 +273,13 @@ def test_reads_are_checked_after_an_expected_loss_with_weak_acks(polled: str, fo
     history.produces("c")
     history.polls(*[("ac".index(record), record) for record in reversed(polled)])
     assert (history.reasons(), history.found()) == (["weak-acks"], found)
+
+
+def test_the_balance_counts_the_kept_records_with_weak_acks() -> None:
+    history = Logs(asked_acks=[1])
+    history.produces("a")
+    history.produces("b", acks=1)
+    history.add(INVOKE, "final-read", process=2, key=KEY, value={})
+    history.completes("final-read", KEY, OK, {"records": [[0, "a"], [1, "b"]], "log_start_offset": 0}, 2)
+    [counts] = [claim.counts for one in history.results() for claim in one.claims if claim.counts[Count.READ_BACK]]
+    assert (counts[Count.READ_BACK], counts[Count.WEAK_KEPT]) == (2, 1)

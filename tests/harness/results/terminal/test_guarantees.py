@@ -67,15 +67,33 @@ def records(read_back: int, lost: dict[str, int], weak: int = 0, unread: dict[st
 @pytest.mark.parametrize(
     ("claim", "words", "outcome"),
     [
-        (records(5, {"weak-acks": 2}, weak=2), "held: none of 5 records was lost", "held"),
-        (records(5, {"weak-acks": 2}), "held: none of 5 records was lost", "held"),
-        (records(5, {"last-replica-standing": 3}, weak=2), "1 of 6 records lost by design", "lost-by-design"),
+        (records(5, {"weak-acks": 2}, weak=2), "held: none of 5 records with acks=all was lost", "held"),
+        (records(5, {"weak-acks": 2}), "held: none of 5 records with acks=all was lost", "held"),
+        (
+            records(5, {"last-replica-standing": 3}, weak=2),
+            "1 of 6 records with acks=all lost by design",
+            "lost-by-design",
+        ),
         (records(0, {"weak-acks": 2}, weak=2), "not tried: none with acks=all was read back", "not-tried"),
     ],
 )
 def test_an_invariant_has_only_the_losses_of_promised_records(claim: Claim, words: str, outcome: str) -> None:
     assert (claim_words(claim, has_faults=True, is_simulated=True), claim.outcome) == (words, outcome)
     assert by_design_lines([claim])[0].startswith(f"{claim.losses.total()} records: ")
+
+
+@pytest.mark.parametrize(
+    ("read_back", "lost", "words"),
+    [
+        (106, 6, "not tried: none with acks=all was read back"),
+        (110, 6, "held: none of 4 records with acks=all was lost"),
+        (106, 0, "held: none of 106 records was lost"),
+    ],
+)
+def test_weak_records_that_survive_do_not_count_beside_lost_ones(read_back: int, lost: int, words: str) -> None:
+    claim = records(read_back, {"weak-acks": lost}, weak=lost)
+    claim.count(Count.WEAK_KEPT, 106)
+    assert claim_words(claim, has_faults=True, is_simulated=True) == words
 
 
 def test_a_loss_in_an_internal_log_is_not_charged_to_the_records() -> None:
