@@ -124,6 +124,7 @@ class ReplicaLog:
     outstanding: the disk faults after which the log has not yet grown back to its former end.
     start: the log start offset. The replica's producers and transactions still reflect the entries below it.
     former_start: `start` before the broker last opened the log. A crash can bring deleted records back.
+    start_before_damage: `start` before a recovery cut the log at a corrupt batch, until the broker opens the log.
     local_start: the local log start offset. The entries from `start` up to it are only in tiered storage.
     absent: the offsets whose records compaction has removed, or that the replica has skipped. `entries` still has them.
     removed: offset -> the last entry that compaction or retention removed there. It is kept even after a truncation, to
@@ -137,6 +138,7 @@ class ReplicaLog:
     entries: list[LogEntry] = field(default_factory=list)
     start: int = 0
     former_start: int = 0
+    start_before_damage: int = 0
     local_start: int = 0
     absent: set[int] = field(default_factory=set)
     removed: dict[int, LogEntry] = field(default_factory=dict)

@@ -125,6 +125,7 @@ class ReplicaState(EventRouter):
         log = partition.replica(node)
         listing = [leader for leader in partition.leaders.values() if leader.lists(node)]
         durable = NOTHING_DURABLE if event.wiped or event.damaged else log.durable
+        log.start_before_damage = max(log.start, log.start_before_damage) if event.damaged else 0
         lost = tuple(log.cut(event.from_offset))
         is_member = self._is_member(partition, node)
         incarnation = self._incarnations.get(node)
@@ -199,6 +200,12 @@ class ReplicaState(EventRouter):
                 : event.end_offset
             ]
             _note_refetched(log)
+        if log.end < event.end_offset == event.log_start_offset <= log.start_before_damage:
+            # The corrupt batch began below the checkpointed start. The log starts over there (LogLoader.recoverLog).
+            log.cut(0)
+            _skip_removed(partition, log, event.log_start_offset, log)
+            log.start = log.start_before_damage
+        log.start_before_damage = 0
         while log.end < event.end_offset == event.log_start_offset:  # OnlyExpiredPrefixDeleted reports this start
             log.entries.append((log.entries[-1] if log.entries else partition.root).child(-1, "(skipped)"))
         if event.end_offset > log.end:

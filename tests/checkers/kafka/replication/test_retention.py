@@ -91,6 +91,14 @@ def test_a_log_opens_as_it_was_left(start: int, end: int, broken: list[str]) -> 
     assert rules(history) == broken
 
 
+@pytest.mark.parametrize(("start", "damaged", "broken"), [(3, True, []), (4, True, [EXPIRED]), (3, False, [EXPIRED])])
+def test_a_log_starts_over_after_a_corrupt_batch_below_its_start(start: int, damaged: bool, broken: list[str]) -> None:
+    history = deletes(committed())
+    history.dies(1, lost_from=1, wiped=True, damaged=damaged)
+    history.about("log-opened", 1, {"log_start_offset": start, "end_offset": start, "high_watermark": start})
+    assert rules(history) == broken
+
+
 @pytest.mark.parametrize(("added", "broken"), [(2, []), (3, [REUSED])])
 def test_a_replica_that_is_assigned_again_gets_a_new_log(added: int, broken: list[str]) -> None:
     history = deletes(committed(), 2)
