@@ -34,11 +34,12 @@ def explained_by(
     """Return the flaws for each subject whose violations all follow one of these triggers on their object.
 
     A trigger counts only if a violation after it is a harm for which its flaw is known. That harm can then bring
-    violations of other rules with it.
+    violations of other rules with it, also on the objects that the trigger reaches through the harmed one.
     """
     keys = {event.index: event.group if isinstance(event, Poll) else event.key for event in events} if acts else {}
     before = [(one, [act for act in acts if _precedes(act, one, keys)]) for one in violations]
     harmful = {act for one, earlier in before for act in earlier if is_known_for(act.flaw, one.rule)}
+    harmful |= {act for act in acts if act.through and act._replace(object=act.through, through=None) in harmful}
     flaws: dict[Subject, list[list[str]]] = {}
     for one, earlier in before:
         typical = [act.flaw for act in earlier if is_known_for(act.flaw, one.rule)]

@@ -13,12 +13,14 @@ class Act(NamedTuple):
     """A known flaw's effect or trigger on one object, such as "orders-0", "broker 2" or a group.
 
     until_us: the end of the time in which it can explain a violation; None if its effect can last.
+    through: the object that has passed the effect on to this one, such as a group's partition of __consumer_offsets.
     """
 
     time_us: int
     flaw: str
     object: str
     until_us: int | None = None
+    through: str | None = None
 
 
 class BridgedPart(NamedTuple):

@@ -60,7 +60,7 @@ class _History(EventIndex):
     def with_groups(self, time_us: int, flaw: str, partition: str) -> list[Act]:
         """Return a lasting trigger on a partition, and on each of its groups."""
         groups = sorted({event.key for event in self.all(ev.GroupRequest) if self.home(event.key) == partition})
-        return [Act(time_us, flaw, one) for one in (partition, *groups)]
+        return [Act(time_us, flaw, partition), *(Act(time_us, flaw, group, through=partition) for group in groups)]
 
     def until_known(self, refusal: ev.MemberRefused, flaw: str) -> Act:
         """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""

@@ -55,6 +55,15 @@ def test_a_known_harm_brings_other_violations_of_its_group_with_it():
     assert list(explained) == [(RULE, "billing"), ("GroupResponseIsTrue", "billing")]
 
 
+@pytest.mark.parametrize(("harmed", "is_explained"), [("offsets-1", True), ("offsets-0", False), ("audit", False)])
+def test_a_known_harm_of_a_partition_brings_violations_of_its_groups_with_it(harmed, is_explained):
+    flaw = "GROUP-ELECTED-TWICE"
+    acts = [Act(100, flaw, partition) for partition in ("offsets-0", "offsets-1")]
+    acts += [Act(100, flaw, group, through="offsets-1") for group in ("billing", "audit")]
+    violations = [violation(100, harmed, "GroupStateMatchesLog"), violation(110, "billing", "EpochsMonotone")]
+    assert (("EpochsMonotone", "billing") in explained_by(acts, violations, [])) == is_explained
+
+
 @pytest.mark.parametrize(
     ("differences", "of_last_timing", "found"),
     [
