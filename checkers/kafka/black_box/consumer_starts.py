@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.kafka.black_box.written_values import OffsetPlace
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -50,7 +51,7 @@ class ConsumerStarts:
             return
         # Only a worker's transaction has one poll, so that no rebalance can have come after it.
         is_one_poll = isinstance(event, ev.Poll) or event.transform
-        for poll in [event.records] if isinstance(event, ev.Poll) else event.polls:
+        for poll in polls_of(event):
             for partition, records in poll.items():
                 place = OffsetPlace(event.group or "", partition)
                 if records and (since := self._since(client, place, records[0][0])) is not None and is_one_poll:

@@ -11,7 +11,7 @@ from real_history import KEY, ClientHistory
 
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INFO, OK, Event
+from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.history import read_history
 
 READABLE, ACKNOWLEDGED = "CommittedOffsetReadable", "AcknowledgedMetadataWrite"
@@ -19,7 +19,9 @@ RECORDED = Path(__file__).with_name("real_reads.jsonl.gz")
 
 
 def broken(history: ClientHistory) -> list[str]:
-    return [str(violation.rule) for violation in history.results()["kept-writes"].violations]
+    result = history.results()["kept-writes"]
+    assert not result.crashed, result.notes
+    return [str(violation.rule) for violation in result.violations]
 
 
 @pytest.mark.parametrize(("offset", "rules"), [(5, []), (3, [READABLE]), (-1, [READABLE]), (9, [READABLE])])
@@ -54,6 +56,7 @@ def test_a_consumer_that_only_goes_on_has_fetched_no_offset() -> None:
     history.commit(5)
     history.wait(6)
     history.poll((1, "b"))
+    history.ask("poll", None, {"group": "g"}, {}, type_=FAIL, error="REQUEST_TIMED_OUT")
     history.poll((2, "c"))
     assert broken(history) == []
 

@@ -28,7 +28,8 @@ LEADERLESS_MARKER = {
     "simulation": {"brokers": 3, "properties": {"transaction.state.log.num.partitions": "1"}},
     "faults": ["pause broker 1 at 1500ms for 100ms", "shutdown leader audit-0 at 3300ms for 2500ms"],
     "workload": [
-        {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3},
+        {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3}
+        | {"configs": {}},
         {"at": "600ms", "client": 0, "f": "create-topic", "key": "audit", "partitions": 1, "replication_factor": 1}
         | {"configs": {"min.insync.replicas": "1"}},
         {"at": "2s", "client": 1, "f": "init-transactions", "key": "app", "timeout_us": 20_000_000},
@@ -170,12 +171,13 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--fault", "full-disk broker 1 for 1s"), "cannot inject full-disk"),
         (("--faults", "kill,torn-tail"), "cannot inject torn-tail"),
         (("--fault", "kill broker 1 for 1s", "--faults", "kill"), "--faults: cannot be used with --fault"),
-        (("--broker-property", "my.plugin.token=sesame-1"), "would store my.plugin.token"),
+        (("--server-properties", "server.properties"), "would store my.plugin.token"),
         (("--workload", "transactions", "--clients", "2"), "transactions need at least 3"),
     ],
 )
 def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
     release("4.4.0")
+    Path("server.properties").write_text("min.insync.replicas=2\nmy.plugin.token=sesame-1\n")
     code, out, err = fencepost(*REAL, *arguments)
     assert (code, out, words in err.splitlines()[-1], "sesame" in err) == (254, "", True, False), err
 
