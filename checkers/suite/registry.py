@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.black_box.remote_records import RemoteRecords
 from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.black_box.stalls import Stalls
-from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
@@ -265,6 +265,10 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
 )
 
 RULES: tuple[Rule, ...] = tuple(dict.fromkeys(rule for checker in CHECKERS for rule in checker.rules))
+#: The names of the rules that a run on real brokers checks.
+REAL_KAFKA_RULES: frozenset[str] = frozenset(
+    rule.name for checker in CHECKERS if HistorySource.REAL_KAFKA in checker.targets for rule in checker.rules
+)
 
 #: In a migration, the results of the ZooKeeper side have this suffix.
 ZOOKEEPER_SIDE = "-in-zookeeper"

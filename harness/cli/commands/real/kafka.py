@@ -203,6 +203,7 @@ def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[p
     from fencepost.harness.real.kafka.clients.choice import require_librdkafka
     from fencepost.harness.real.run.lifecycle import RunRequest
     from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.runtime.text.plain import remark
     from fencepost.harness.simulation.spec.as_released import exact_release
 
     schedule.check_options()
@@ -217,10 +218,14 @@ def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[p
     class_path = class_path_for(options, "kraft")
     spec = schedule.on_release(spec, release_of(class_path))
     require_librdkafka()
+    from fencepost.harness.real.kafka.written.rehearsal import rehearse
     from fencepost.harness.real.kafka.written.target import WrittenTarget, fault_period_limit_us
 
+    failure = schedule.failure()
+    if missing := failure.missing_in(exact_release(spec), rehearse(spec).broken_rules):
+        remark(f"{missing}; so the run cannot be VALID")
     make_target = partial(
-        WrittenTarget, written=spec, class_path=class_path, unmodelled=unmodelled, setup=stored_setup()
+        WrittenTarget, written=spec, class_path=class_path, unmodelled=unmodelled, setup=stored_setup(), failure=failure
     )
     return make_target, RunRequest(spec.seed, fault_period_limit_us(spec), [], excuses=spec.excuses, written=spec)
 

@@ -30,7 +30,6 @@ from fencepost.harness.real.kafka.virtual.stored import stored_run
 from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.real.run.lifecycle import RunRequest
 from fencepost.harness.real.run.redaction import public
-from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.store import check_store
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule
@@ -38,7 +37,6 @@ from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
-from fencepost.histories.store import RESULTS
 from fencepost.model.configuration.known import RELEASES, modelled_fields
 from fencepost.model.configuration.releases import listed_release
 from fencepost.nemesis.generators.selection import named_kinds
@@ -168,15 +166,10 @@ def _of_schedule(options: RealKafkaOptions, schedule: WrittenSchedule) -> Planne
         workload=workload,
         rate=options.rate,
         operations=spec.operations if workload == WRITTEN else None,
-        expects_failure=schedule.origin is Origin.BUG or _has_failed(schedule),
+        expects_failure=schedule.origin is Origin.BUG or bool(schedule.failure().rules),
     )
     request = RunRequest(spec.seed, spec.duration_us or _DURATION_US, list(spec.schedule), excuses=spec.excuses)
     return setup, class_path, request
-
-
-def _has_failed(schedule: WrittenSchedule) -> bool:
-    run = schedule.path.parent
-    return schedule.origin is Origin.SIMULATED_RUN and (run / RESULTS).is_file() and bool(stored_report(run).violations)
 
 
 def _settings(given: "Configuration") -> list[dict[str, str]]:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.real.run.spec import written_data
+from fencepost.harness.results.runs.on_real_brokers import Failure, stored_rules
 from fencepost.harness.run_options.configuration_files import Configuration, describe_cluster, named, read_configuration
 from fencepost.harness.run_options.given import DEFAULT_SEED, ClusterOptions, SimulationOptions, WorkloadOptions
 from fencepost.harness.run_options.run_spec import build_spec
@@ -23,7 +24,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import InputError
-from fencepost.histories.store import SPEC, read_json, run_file
+from fencepost.histories.store import RESULTS, SPEC, read_json, run_file
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.known import modelled_fields
 from fencepost.model.configuration.releases import listed_release
@@ -82,7 +83,7 @@ class WrittenSchedule(NamedTuple):
             spec, configuration = built.spec, built.configuration
             assert configuration is not None
         else:
-            spec = self._own_spec()
+            spec = bug_reproductions.without_bugs(self._stored_spec())
             self.refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
             configuration = read_configuration(options, describe_cluster(options), spec.mode)
             stored, spec = spec, _with_options(spec, options, configuration)
@@ -118,12 +119,22 @@ class WrittenSchedule(NamedTuple):
         check_spec(spec, self.name)
         return spec
 
-    def _own_spec(self) -> RunSpec:
+    def failure(self) -> Failure:
+        """Return the failure of the stored run or of the known bug. Raises InputError."""
+        if self.origin is Origin.FILE:
+            return Failure()
+        bugs = self._stored_spec().bugs
+        if self.origin is not Origin.BUG and (self.path.parent / RESULTS).is_file():
+            rules = stored_rules(self.path.parent)
+            return Failure(rules, bugs) if rules else Failure()
+        return Failure([rule for bug in bugs if bug in all_bugs() for rule in all_bugs()[bug].rules], bugs)
+
+    def _stored_spec(self) -> RunSpec:
         if self.origin is Origin.BUG:
             bugs = [self.path.stem] if self.path.stem in all_bugs() else []
-            return bug_reproductions.without_bugs(bug_reproductions.scenario_from_data(self.data, bugs, self.name))
+            return bug_reproductions.scenario_from_data(self.data, bugs, self.name)
         data = written_data(self.data) if self.origin is Origin.REAL_RUN else self.data
-        return bug_reproductions.without_bugs(spec_from_data(data, str(self.path)))
+        return spec_from_data(data, str(self.path))
 
     def refuse_obstacles(self, spec: RunSpec, settings: list[str] | None = None) -> None:
         if found := [*real_obstacles(spec, self.is_virtual), *(f"the setting {name}" for name in settings or ())]:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fencepost.checkers.suite.registry import REAL_KAFKA_RULES
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION, SUPPORTED, read_consumer_settings
@@ -15,6 +16,8 @@ from fencepost.harness.real.kafka.written.conductor import Conductor
 from fencepost.harness.real.kafka.written.rehearsal import Inject, rehearse
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
+from fencepost.harness.results.runs.on_real_brokers import Failure
+from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
@@ -32,10 +35,13 @@ class WrittenTarget(KafkaTarget):
 
     written: as the servers' release, and without obstacles.
     unmodelled: the user's server settings that the model does not have.
+    failure: what the run is to confirm. If it cannot, it is not VALID.
     Raises InputError for a setting that real consumers refuse.
     """
 
-    def __init__(self, written: RunSpec, class_path: str, unmodelled: Mapping[str, str], setup: dict[str, Any]) -> None:
+    def __init__(
+        self, written: RunSpec, class_path: str, unmodelled: Mapping[str, str], setup: dict[str, Any], failure: Failure
+    ) -> None:
         self._pace = pace = Pace(written)
         given = {ISOLATION: pace.config().client.isolation_level} | written.properties | written.consumer_properties
         # The consumers' times come from the configuration.
@@ -57,7 +63,7 @@ class WrittenTarget(KafkaTarget):
         self._settings = {name: text for name, text in usual.items() if name not in modelled_fields()}
         self._settings |= pace.server_settings() | {"auto.leader.rebalance.enable": "false"}  # each election is a step
         self._config, self._load = pace.config(), self._choice.header
-        self._written = written
+        self._written, self._failure = written, failure
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         written = self._written
@@ -86,11 +92,14 @@ class WrittenTarget(KafkaTarget):
                 nodes = [node for hit in step.hits for node in hit.nodes] or [cluster.brokers[0]]
                 if why := next(filter(None, (cluster.cannot(step.fault.kind, node) for node in nodes)), None):
                     raise InputError(f"--schedule: real brokers cannot get {step}: {why}; use `fencepost run`")
+        if missing := self._failure.missing_in(exact_release(spec.written), rehearsal.broken_rules):
+            rehearsal.objections.insert(0, missing)
         after_heal_us = max(0, rehearsal.steps[-1].at_us - self._written.duration_us)
         self.recovery_us += after_heal_us * self._pace.factor + _HELD_IN_RECOVERY_US
         self._conductor = Conductor(cluster, spec, rehearsal, self._pace)
         self._steps = len(rehearsal.steps)
-        self._load = self._load.updated(Header(simulated_violations=list(rehearsal.broken_rules)))
+        checked = [rule for rule in rehearsal.broken_rules if rule in REAL_KAFKA_RULES]
+        self._load = self._load.updated(Header(simulated_violations=checked))
         return self._conductor
 
     def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:

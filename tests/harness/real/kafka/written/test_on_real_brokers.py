@@ -61,10 +61,14 @@ def _run(folder: Path, schedule: object, version: str, *arguments: str) -> dict[
 def test_real_brokers_agree_with_the_catalogue(tmp_path: Path, bug_id: str) -> None:
     # On a busy machine, a quorum of three can have an election that the simulation did not have.
     report = _run(tmp_path, bug_id, _VERSION, *(["--controllers", "1"] if bug_id in _FIVE else []))
-    if report["verdict"] == "unknown" and bug_id not in _FIVE:
-        pytest.skip(f"{bug_id} is UNKNOWN: {'; '.join(report['reasons'])}")
-    expected = "invalid" if all_bugs()[bug_id].releases.includes(_VERSION) else "valid"
-    assert report["verdict"] == expected, (report["reasons"], report["violations"][:1])
+    others = [reason for reason in report["reasons"] if f"which Kafka {_VERSION} lacks" not in reason]
+    if report["verdict"] == "unknown" and others and bug_id not in _FIVE:
+        pytest.skip(f"{bug_id} is UNKNOWN: {'; '.join(others)}")
+    if all_bugs()[bug_id].releases.includes(_VERSION):
+        assert report["verdict"] == "invalid", report["reasons"]
+    else:
+        assert (report["verdict"], len(report["reasons"])) == ("unknown", 1), report["violations"][:1]
+        assert f"which Kafka {_VERSION} lacks" in report["reasons"][0]
 
 
 @pytest.mark.exhaustive

@@ -126,20 +126,42 @@ def test_a_stored_real_run_has_its_workload(fencepost: Command, tmp_path: Path, 
     assert planned[1].written.to_data() == planned[0].written.to_data()
 
 
-@pytest.mark.parametrize(("bug", "can_run"), [("KAFKA-6119", True), ("KAFKA-1211", False)])
-def test_a_simulated_failure_names_the_command_if_real_brokers_can_follow_it(
-    fencepost: Command, planned: list[Any], bug: str, can_run: bool
-) -> None:
+def replayed(fencepost: Command, bug: str) -> tuple[str, bool]:
+    """Return the stored run of a bug's reproduction, and whether its result has a `confirm` line."""
     _, out, _ = fencepost("bugs", "replay", bug)
     (directory,) = [line.split()[-1] for line in out.splitlines() if "fencepost replay" in line]
-    assert (f"fencepost real kafka --schedule {directory}" in out) == can_run
-    assert fencepost("real", "kafka", "--schedule", directory)[0] == 0
+    return directory, f"fencepost real kafka --schedule {directory}" in out
+
+
+@pytest.mark.parametrize(
+    ("bug", "missing"),
+    [
+        ("KAFKA-20734", None),
+        ("KAFKA-6119", "it needs KAFKA-6119, which Kafka 4.4.0 lacks"),
+        ("GONE-BEFORE-JOINING", "the schedule does not break"),
+        ("REASSIGNMENT-AFTER-ELECTION", "which a real run does not check"),
+    ],
+)
+def test_a_simulated_failure_names_the_command_only_if_that_can_confirm_it(
+    fencepost: Command, planned: list[Any], bug: str, missing: str | None
+) -> None:
+    directory, has_line = replayed(fencepost, bug)
+    assert has_line == (missing is None)
+    for schedule in (directory, bug):
+        code, _, err = fencepost("real", "kafka", "--schedule", schedule)
+        assert (code, "cannot be VALID" in err) == (0, missing is not None)
+        assert (missing or "") in " ".join(err.split())
+    assert [(request.written.bugs, request.notes) for request in planned] == [((), ())] * 2
+
+
+def test_a_failure_that_real_brokers_cannot_follow_gives_only_its_faults(
+    fencepost: Command, planned: list[Any]
+) -> None:
+    directory, has_line = replayed(fencepost, "KAFKA-1211")
+    assert (has_line, fencepost("real", "kafka", "--schedule", directory)[0]) == (False, 0)
     (request,) = planned
-    if can_run:
-        assert (request.written.bugs, request.notes) == ((), ())
-    else:
-        assert (request.written, bool(request.faults)) == (None, True)
-        assert "only its faults are used" in request.notes[0]
+    assert (request.written, bool(request.faults)) == (None, True)
+    assert "only its faults are used" in request.notes[0]
 
 
 def test_an_example_gives_only_its_faults(fencepost: Command, planned: list[Any]) -> None:
