@@ -88,9 +88,7 @@ class VirtualCluster(ProgramCluster):
     def _format(self, nodes: Sequence[int]) -> None:
         host = self.host(_FORMATTING_HOST)
         storage = host.disk.folder / "storage"
-        host.start(
-            servers.format_command(storage, {**self.setup.servers, **servers.FORMATTED_NODE}, self.setup.features)
-        )
+        host.start(servers.format_command(storage, {**self.setup.servers, **servers.FORMATTED_NODE}, self.setup.levels))
         self.clock.wait_for(lambda: not host.is_running, _START_US)
         if self.doubts:
             return

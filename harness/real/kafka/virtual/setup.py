@@ -7,12 +7,14 @@ from typing import Any, Self
 
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.real.kafka.servers import generator_config, settings_for
+from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS
 from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.configuration.releases import ELR_FEATURE, named_release
 from fencepost.model.configuration.shape import Shape
 
 VERSION = 1
@@ -65,7 +67,23 @@ class VirtualSetup:
     @property
     def transaction_version(self) -> int:
         """The protocol of the transactional producers (KIP-890)."""
-        return 1 if is_before(self.release, "4") or self.features.get(TRANSACTION_VERSION, 2) < 2 else 2
+        return 1 if is_before(self.release, "4") or self.levels.get(TRANSACTION_VERSION, 2) < 2 else 2
+
+    @cached_property
+    def levels(self) -> dict[str, int]:
+        """The feature levels of the format: `features`, and those that Fencepost takes as settings of the servers.
+
+        Kafka ignores such a setting in its file. Raises InputError if it asks for a feature that the release lacks.
+        """
+        if is_before(self.release, "4"):
+            named_release("3.9", self.mode).with_defaults(self.servers)
+            return dict(self.features)
+        levels = dict(self.features)
+        if TRANSACTION_VERSION in self.servers:
+            levels[TRANSACTION_VERSION] = self.config.kafka.transaction_version
+        if ELIGIBLE_LEADERS in self.servers:
+            levels[ELR_FEATURE] = int(self.config.kafka.eligible_leader_replicas_enable)
+        return levels
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `virtual_time` of `spec.json`."""
