@@ -137,8 +137,9 @@ class KeptWrites(BaseChecker):
             if answer:
                 self._balance.transaction_committed(invocation, event)
         elif isinstance(event, ev.Poll) and answer and self._commits_automatically:
-            positions = {partition: records[-1][0] + 1 for partition, records in event.records.items()}
+            positions = {partition: records[-1][0] + 1 for partition, records in event.records.items() if records}
             self._note(offsets_of(event.group, positions), invocation, None)
+            self._note(offsets_of(event.group, event.advanced), invocation, None)
         elif isinstance(event, _Reading) and answer:
             self._answers.append((invocation, event))
 

@@ -4,8 +4,10 @@ A value is *outdated* once every write of it was overwritten: another acknowledg
 acknowledgement. An indeterminate write may take effect at any time, or never.
 """
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from decimal import Decimal
 from enum import Enum
 from typing import Any, NamedTuple
 
@@ -14,6 +16,7 @@ from fencepost.histories.partition_names import topic_of
 
 #: What Kafka answers for a partition without a committed offset.
 NO_OFFSET = -1
+_NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?")
 
 
 class Special(Enum):
@@ -88,8 +91,8 @@ def offsets_of(group: str | None, offsets: Mapping[str, int]) -> dict[Place, Any
 def normalised(setting: object) -> str:
     """Return a setting's text in one of the spellings that Kafka takes for the same value."""
     text = str(setting).replace(" ", "").lower()
-    whole, _, fraction = text.partition(".")
-    return text.rstrip("0").rstrip(".") if whole.isdecimal() and fraction.isdecimal() else text
+    # A broker prints a number as Java does: 0.0001 becomes 1.0E-4.
+    return f"{Decimal(text).normalize():f}" if _NUMBER.fullmatch(text) else text
 
 
 def overwriting(writes: Sequence[Write], matches: Callable[[Any], bool], is_initial: bool) -> Write | None:

@@ -116,6 +116,32 @@ def test_a_removed_setting_stays_removed(removal: str, is_own: bool | None, defa
     assert history.results()["kept-writes"].verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("written", "shown", "rules"),
+    [
+        ("0.0001", "1.0E-4", []),
+        (".5", "0.5", []),
+        ("0100", "100", []),
+        ("0.0001", "1.0E-5", [ACKNOWLEDGED]),
+        ("9223372036854775807", "9223372036854775806", [ACKNOWLEDGED]),
+    ],
+)
+def test_a_broker_may_spell_a_number_in_another_way(written: str, shown: str, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {"configs": {"ratio": written}}, {})
+    described(history, shown, is_own=True)
+    assert broken(history) == rules
+
+
+@pytest.mark.parametrize(("offset", "rules"), [(2, []), (3, [READABLE])])
+def test_auto_commit_may_write_the_position_after_a_poll_without_records(offset: int, rules: list[str]) -> None:
+    history = ClientHistory(consumer_properties={"enable.auto.commit": "true"})
+    history.poll((0, "a"))
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: []}, "advanced": {KEY: 2}})
+    history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: offset}})
+    assert broken(history) == rules
+
+
 def harmful_edits(events: list[Event]) -> Iterator[tuple[Event, dict[str, Any]]]:
     """Yield each read with a value that an acknowledged write had replaced at least 6 s before."""
     for read in (event for event in events if event.type == OK):
