@@ -59,7 +59,8 @@ def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cau
             return election.cause
     before = state.timeline.last(subject.since + 1, ev.TransactionalOperation)
     since_us = 0 if before is None else before.time_us
-    for key in sorted({seen.key for seen in state.timeline.all(ev.LeaderSeen)}):
+    # A partition with one replica has no failover.
+    for key in sorted({seen.key for seen in state.timeline.all(ev.LeaderSeen) if len(seen.replicas) > 1}):
         if key not in involved and topic_of(key) not in involved:
             continue
         setting = setting_behind_loss(
