@@ -173,7 +173,13 @@ def _of_schedule(options: RealKafkaOptions, schedule: WrittenSchedule) -> Planne
 
 
 def _settings(given: "Configuration") -> list[dict[str, str]]:
-    """Return the user's settings of the servers, the topics, the producers and the consumers."""
+    """Return the user's settings of the servers, the topics, the producers and the consumers.
+
+    Raises InputError for one that only the model has.
+    """
+    of_model = [item for name, item in given.cluster.given.items.items() if name.startswith("fencepost.")]
+    for item in (*of_model, *given.old_consumers.items.values()):
+        raise InputError(f"{item.origin}: {item.name} has no effect with --virtual-time; use `fencepost run`")
     remark(*given.producers.remarks, *given.consumers.remarks)
     parts = (given.cluster.given, given.topics, given.producers, given.consumers)
     own, topics, producer, consumer = ({name: item.value for name, item in part.items.items()} for part in parts)

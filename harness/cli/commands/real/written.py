@@ -88,7 +88,10 @@ class WrittenSchedule(NamedTuple):
             configuration = read_configuration(options, describe_cluster(options), spec.mode)
             stored, spec = spec, _with_options(spec, options, configuration)
             remark(*changes_from(stored, spec, self.name))
-        self.refuse_obstacles(spec, [*configuration.producers.not_modelled, *configuration.consumers.not_modelled])
+        dropped = [*configuration.producers.not_modelled, *configuration.consumers.not_modelled]
+        self.refuse_obstacles(
+            spec, [*dropped, *configuration.topics.without_effect, *configuration.old_consumers.items]
+        )
         given = configuration.cluster.given.items
         return spec, {name: item.value for name, item in given.items() if name not in modelled_fields()}
 

@@ -84,6 +84,7 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     report, events = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "TxnAtomicity")
+    assert "failover" not in report["violations"][0]["message"]
     # With a tenth of Kafka's timeouts, the quorum must not keep electing.
     assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
     debugger = [sys.executable, "-m", "fencepost", "debug"]
@@ -172,11 +173,16 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--faults", "kill,torn-tail"), "cannot inject torn-tail"),
         (("--fault", "kill broker 1 for 1s", "--faults", "kill"), "--faults: cannot be used with --fault"),
         (("--server-properties", "server.properties"), "would store my.plugin.token"),
+        (("--broker-property", "fencepost.raft.prevote=false"), "fencepost.raft.prevote has no effect"),
+        (("--mode", "zk", "--consumer-property", "offsets.storage=zookeeper"), "offsets.storage has no effect"),
+        (("--schedule", "faults.json", "--topic-config", "compression.type=gzip"), "the setting compression.type"),
         (("--workload", "transactions", "--clients", "2"), "transactions need at least 3"),
     ],
 )
 def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
     release("4.4.0")
+    release("3.9.1")
+    Path("faults.json").write_text('["kill broker 1 at 1s for 1s"]')
     Path("server.properties").write_text("min.insync.replicas=2\nmy.plugin.token=sesame-1\n")
     code, out, err = fencepost(*REAL, *arguments)
     assert (code, out, words in err.splitlines()[-1], "sesame" in err) == (254, "", True, False), err
