@@ -9,7 +9,7 @@ Examples of violations:
 
 *CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A read may return a write unless another acknowledged write
 began after its acknowledgement. An indeterminate write may take effect at any time, or never. The verdict is UNKNOWN if
-the final reads omit a written offset or setting.
+the final reads omit a written offset or setting, or if one is stale within the 5 s below.
 
 *CommittedOffsetReadable*, *AcknowledgedMetadataWrite.* A final offset fetch is never stale. A stable one may be only
 while a running broker has not learnt that it no longer coordinates the group. Any other read may be stale for 5 s after
@@ -194,9 +194,8 @@ class KeptWrites(BaseChecker):
         self._add_settings_of_creations()
         reads = [read for answer in self._answers for read in self._reads_in(*answer)]
         last = {read.place: read for read in reads if not isinstance(read.ended, ev.FetchOffsets)}
-        heal = self.state.faults.heal
         for read in reads:
-            self._check(read, is_final=last.get(read.place) is read and (heal is None or read.began.index > heal.index))
+            self._check(read, is_final=last.get(read.place) is read and self._shows_the_end(read))
         for place, offset, since, poll in self._starts:
             is_stable = poll.isolation_level == "read_committed"
             self._check(_Read(place, offset, since, poll, is_stable, is_start=True), is_final=False)
@@ -208,6 +207,15 @@ class KeptWrites(BaseChecker):
         ):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
+
+    def _shows_the_end(self, last: _Read) -> bool:
+        """Whether the last read of a place is one of the final reads. Those omit the settings of a deleted topic."""
+        if isinstance(last.place, SettingPlace):
+            life = self.state.lives.lasting(last.place.topic)
+            if life is None or last.ended.index < life.asked:
+                return False
+        heal = self.state.faults.heal
+        return heal is None or last.began.index > heal.index
 
     def _may_be_deleted(self, place: OffsetPlace, invoked: int) -> bool:
         """Whether a topic's deletion can have taken with it an offset that was written from this event on.
@@ -265,6 +273,8 @@ class KeptWrites(BaseChecker):
             return
         if not self._may_be_stale(read, newer.answer, is_final):
             self._report(read, newer.invocation, newer.answer, newer.value)
+        elif is_final:
+            self.gap(f"the last read of {place} missed a write, but came too soon after it to show a loss")
 
     def _matcher(self, read: _Read, writes: Sequence[Write]) -> Callable[[Any], bool]:
         """Return a function that says whether a written value explains the read."""

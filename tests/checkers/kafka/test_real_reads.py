@@ -142,6 +142,31 @@ def test_auto_commit_may_write_the_position_after_a_poll_without_records(offset:
     assert broken(history) == rules
 
 
+@pytest.mark.parametrize(("is_read_again", "verdict"), [(True, "valid"), (False, "unknown")])
+def test_a_write_that_the_last_read_misses_is_not_valid_however_recent(is_read_again: bool, verdict: str) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {}, {})
+    history.heals()
+    history.ask("alter-config", "t", {"name": "ratio", "value": "7"}, {})
+    history.ask("describe-config", "t", {}, {"entries": {"ratio": "1"}, "overrides": []})
+    if is_read_again:
+        described(history, "7", is_own=True)
+    assert history.results()["kept-writes"].verdict == verdict
+
+
+@pytest.mark.parametrize(("is_deleted", "rules"), [(True, []), (False, [ACKNOWLEDGED])])
+def test_the_last_read_of_a_deleted_topics_setting_may_lag_after_a_fault(is_deleted: bool, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {}, {})
+    history.recorder.fault(history.now_us, "isolate", 2, {"nodes": [2], "duration_us": 60_000_000})
+    history.ask("alter-config", "t", {"name": "ratio", "value": "7"}, {})
+    history.heals()
+    described(history, "1", is_own=False)
+    if is_deleted:
+        history.ask("delete-topic", "t", {}, {})
+    assert broken(history) == rules
+
+
 def harmful_edits(events: list[Event]) -> Iterator[tuple[Event, dict[str, Any]]]:
     """Yield each read with a value that an acknowledged write had replaced at least 6 s before."""
     for read in (event for event in events if event.type == OK):
