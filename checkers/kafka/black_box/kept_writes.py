@@ -237,7 +237,18 @@ class KeptWrites(BaseChecker):
             read for _, read in self._answers if isinstance(read, ev.DescribeConfig) and read.key == place.topic
         ]
         is_omitted = bool(described) and place.name not in described[-1].entries
-        return is_omitted and any(write.invocation.index >= life.asked for write in writes)
+        writes = [write for write in writes if write.invocation.index >= life.asked]
+        return bool(writes) and (is_omitted or self._has_only_failed_reads(place, writes))
+
+    def _has_only_failed_reads(self, place: SettingPlace, writes: Sequence[Write]) -> bool:
+        """Whether clients tried to read a changed setting after its last change and the heal, and none succeeded."""
+        changes = [write.invocation.index for write in writes if isinstance(write.invocation, ev.AlterConfig)]
+        if not changes:
+            return False
+        heal = self.state.faults.heal
+        since = max(*changes, heal.index if heal else 0)
+        types = {event.type for event in self.state.timeline.later(since, ev.DescribeConfig, key=place.topic)}
+        return bool(types) and OK not in types
 
     def _writes_before(self, read: _Read) -> list[Write]:
         """Return the writes that a read can have seen. An offset that a deletion may have taken is indeterminate."""

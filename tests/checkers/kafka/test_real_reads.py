@@ -167,6 +167,20 @@ def test_the_last_read_of_a_deleted_topics_setting_may_lag_after_a_fault(is_dele
     assert broken(history) == rules
 
 
+@pytest.mark.parametrize(("is_read_again", "verdict"), [(True, "valid"), (False, "unknown")])
+def test_a_changed_setting_whose_final_read_fails_is_not_valid(is_read_again: bool, verdict: str) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {}, {})
+    history.ask("alter-config", "t", {"name": "ratio", "value": "7"}, {})
+    described(history, "7", is_own=True)
+    history.heals()
+    assert history.results()["kept-writes"].verdict == "valid"
+    history.ask("describe-config", "t", {}, {}, type_=FAIL, error="REQUEST_TIMED_OUT")
+    if is_read_again:
+        described(history, "7", is_own=True)
+    assert history.results()["kept-writes"].verdict == verdict
+
+
 def harmful_edits(events: list[Event]) -> Iterator[tuple[Event, dict[str, Any]]]:
     """Yield each read with a value that an acknowledged write had replaced at least 6 s before."""
     for read in (event for event in events if event.type == OK):
