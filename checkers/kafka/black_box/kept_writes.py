@@ -16,6 +16,8 @@ while a running broker has not learnt that it no longer coordinates the group. A
 the write. Unless it is the last one, it may also be stale during a fault on a server, and afterwards: for a broker's
 session timeout and 5 s after a stop, and for at least 35 s after another fault. Such reads count as not checked.
 
+*CommittedOffsetReadable.* An indeterminate commit counts as acknowledged once a fetch has returned it.
+
 *CommittedOffsetReadable.* A transaction writes its offsets. With auto-commit, the position after each poll counts as an
 indeterminate write, and so does 0. Only a consumer at `read_committed` is taken to fetch stable offsets.
 
@@ -193,6 +195,7 @@ class KeptWrites(BaseChecker):
                 self._note_write(invocation, None)
         self._add_settings_of_creations()
         reads = [read for answer in self._answers for read in self._reads_in(*answer)]
+        self._add_observed_commits(reads)
         last = {read.place: read for read in reads if not isinstance(read.ended, ev.FetchOffsets)}
         for read in reads:
             self._check(read, is_final=last.get(read.place) is read and self._shows_the_end(read))
@@ -207,6 +210,15 @@ class KeptWrites(BaseChecker):
         ):
             self.gap(sentence, GapKind.UNSETTLED)
         return super().finish()
+
+    def _add_observed_commits(self, reads: Sequence[_Read]) -> None:
+        """Take the first fetch of an offset that only indeterminate commits have as their acknowledgement."""
+        for read in reads:
+            if isinstance(read.place, OffsetPlace) and not (self._commits_automatically and read.value == 0):
+                writes = [write for write in self._writes.get(read.place, ()) if write.value == read.value]
+                first = min(writes, key=lambda write: write.invocation.index, default=None)
+                if first and first.invocation.index < read.ended.index and not any(write.answer for write in writes):
+                    self._writes[read.place].append(first._replace(answer=read.ended))
 
     def _shows_the_end(self, last: _Read) -> bool:
         """Whether the last read of a place is one of the final reads. Those omit the settings of a deleted topic."""
@@ -352,8 +364,9 @@ class KeptWrites(BaseChecker):
                 f"a consumer began to read {place.partition} at offset {read.value}",
                 f"{place} was set to {value}",
             )
+        proof = "as a read showed" if isinstance(answer, ev.OffsetFetch) else "with an acknowledgement"
         message = (
-            f"At {seconds(read.ended.time_us)} {shown}. But {done}, with an acknowledgement at "
+            f"At {seconds(read.ended.time_us)} {shown}. But {done}, {proof} at "
             f"{seconds(answer.time_us)}, and no client is known to have {change} it since."
         )
         evidence = (invocation.index, answer.index, read.began.index)

@@ -36,6 +36,18 @@ def test_a_stable_fetch_is_not_stale_even_during_a_fault(offset: int, rules: lis
     assert broken(history) == rules
 
 
+@pytest.mark.parametrize(
+    ("seen", "final", "rules"), [(5, 5, []), (3, 3, []), (3, 5, []), (5, 3, [READABLE]), (5, -1, [READABLE])]
+)
+def test_an_indeterminate_commit_that_was_read_is_kept(seen: int, final: int, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.commit(3)
+    history.ask("commit-offsets", "g", {"offsets": {KEY: 5}}, {}, process=1, type_=INFO)
+    history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": True}, {"offsets": {KEY: seen}})
+    history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: final}})
+    assert broken(history) == rules
+
+
 @pytest.mark.parametrize("reports_rebalances", [False, True])
 @pytest.mark.parametrize(("first", "rules"), [(2, []), (4, []), (1, [READABLE])])
 def test_a_consumer_begins_at_the_committed_offset(reports_rebalances: bool, first: int, rules: list[str]) -> None:
