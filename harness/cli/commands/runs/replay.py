@@ -78,7 +78,7 @@ def replay(options: ReplayOptions) -> int:
             f"--interactive: cannot be used with {'--json' if options.as_json else '--at; use `goto` instead'}"
         )
     run_dir = chosen_run(options.run_dir, options.store)
-    if (whole_kafka := run_of_whole_kafka(run_dir)) is not None and options.at is None and not options.interactive:
+    if options.at is None and not options.interactive and (whole_kafka := run_of_whole_kafka(run_dir)) is not None:
         return replay_whole_kafka(whole_kafka, run_dir, options.kafka_home, options.as_json, options.verbose)
     kafka_code = given_code(run_dir, options, options.java_debugger)
     if options.interactive:

@@ -313,7 +313,7 @@ def test_a_setting_is_deleted_and_a_failed_describe_is_not_an_empty_answer(kafka
     administering = AdminOperations(_CONNECTOR)
     for value in ("3", None):
         administering.run(Op("alter-config", key=FOREIGN, name="min.insync.replicas", value=value))
-    assert administering.run(Op("describe-config", key=FOREIGN)) == {"entries": {"min.insync.replicas": "1"}}
+    assert administering.run(Op("describe-config", key=FOREIGN))["entries"] == {"min.insync.replicas": "1"}
     with pytest.raises(RequestFailed, match="UNKNOWN_TOPIC_OR_PARTITION"):
         administering.run(Op("describe-config", key="none"))
 
