@@ -225,20 +225,23 @@ def metadata_consistency(header: Header, events: Sequence[Event]) -> Iterator[Co
 def _unread_znodes(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
     running: list[int] = []
     due_us: dict[tuple[int, str | None], int] = {}
-    for event in events if header.offers(ev.AclsReceived.F, ev.ZkAnswered.F) else ():
-        for broker, path in [place for place, time_us in due_us.items() if time_us < event.time_us]:
-            yield Counterexample(event._replace(node=broker), f"broker {broker} has not read {path}")
-            del due_us[broker, path]
-        if isinstance(event, ev.Injected | ev.NodeStopped | ev.StopRequested | ev.MigrationStep | ev.StepBegan):
-            return
-        if isinstance(event, ev.BrokerState) and event.state == "RUNNING":
-            running.append(event.node)
-        elif isinstance(event, ev.ZkAnswered):
-            due_us.pop((event.node, event.path), None)
-        elif isinstance(event, ev.ZkCommitted):
-            mirrored = [path for path in event.announces if not path.startswith(("/config/users", "/config/clients"))]
-            for place in product(running, mirrored):
-                due_us.setdefault(place, event.time_us + header.recovery_us["connections"])
+    if header.offers(ev.AclsReceived.F, ev.ZkAnswered.F):
+        for event in events:
+            for broker, path in [place for place, time_us in due_us.items() if time_us < event.time_us]:
+                yield Counterexample(event._replace(node=broker), f"broker {broker} has not read {path}")
+                del due_us[broker, path]
+            if isinstance(event, ev.Injected | ev.NodeStopped | ev.StopRequested | ev.MigrationStep | ev.StepBegan):
+                return
+            if isinstance(event, ev.BrokerState) and event.state == "RUNNING":
+                running.append(event.node)
+            elif isinstance(event, ev.ZkAnswered):
+                due_us.pop((event.node, event.path), None)
+            elif isinstance(event, ev.ZkCommitted):
+                mirrored = [
+                    path for path in event.announces if not path.startswith(("/config/users", "/config/clients"))
+                ]
+                for place in product(running, mirrored):
+                    due_us.setdefault(place, event.time_us + header.recovery_us["connections"])
 
 
 #: By the names of their claims. "No lost committed record or offset" has two statements.

@@ -119,9 +119,10 @@ def stale_client(about: Subject, failure: Event) -> Excuses:
 def pending_offsets(state: SharedState, group: str, timeout: Event) -> Excuses:
     """A fetch of a group's offsets may wait while a transaction is open in its log. NoHangingTransaction ends that."""
     home = state.metadata.home(OFFSETS_TOPIC, group)
-    for record in state.transaction_logs.open_at_end() if state.timeline.all(ev.TxnOffsetsAccepted, key=group) else ():
-        if record.partition.key == home:
-            yield Excuse(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
+    if state.timeline.all(ev.TxnOffsetsAccepted, key=group):
+        for record in state.transaction_logs.open_at_end():
+            if record.partition.key == home:
+                yield Excuse(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
 
 
 def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Excuses:
@@ -154,9 +155,10 @@ def unrenewed_epoch(state: SharedState, name: str, start: int) -> Excuses:
 def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Excuses:
     """ZooKeeper deletes a topic by its name, so an unfinished deletion can also remove the next topic of that name."""
     topic_ids = state.metadata.ids_of(topic)
-    for former in topic_ids[: topic_ids.index(topic_id)][-1:] if topic_id in topic_ids else []:
-        if former in state.metadata.removed and state.may_keep_mark(former):
-            yield from deleted_topic(state, topic)
+    if topic_id in topic_ids:
+        for former in topic_ids[: topic_ids.index(topic_id)][-1:]:
+            if former in state.metadata.removed and state.may_keep_mark(former):
+                yield from deleted_topic(state, topic)
 
 
 def refused_tombstone(group: str, refusal: int) -> Excuses:

@@ -183,7 +183,7 @@ class ConsultedAcls(BaseChecker):
             running = [broker for broker in brokers if not timeline.stopped(broker, request.index)]
             last = [timeline.earlier(request.index, ev.MetadataApplied, node=broker) for broker in running]
             ends = [next((one.end_offset for one in each if one.role == "broker"), -1) for each in last]
-            return request.time_us + (min(ends, default=-1) < created.end)
+            return request.time_us + 1 if min(ends, default=-1) < created.end else request.time_us
         if header.mode != ZK or created.event.key in self._unnotified:
             return request.time_us + 1
         # ZooKeeper mode: all servers must have been free of faults for as long as they may need to reconnect.

@@ -117,10 +117,11 @@ class ZkCaches(RowChecker):
     @handles()
     def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd | ev.MigrationStep) -> None:
         # Earlier releases report the caches at each step of a migration too.
-        for report in () if isinstance(event, ev.MigrationStep) else self._reports:
-            is_ready = isinstance(event, ev.ControllerReady)
-            until_us = self._claims[event.node].time_us if is_ready else event.time_us - GRACE_US
-            self._check(report, self._known_until(_MIRRORED[report.what], until_us))
+        if not isinstance(event, ev.MigrationStep):
+            for report in self._reports:
+                is_ready = isinstance(event, ev.ControllerReady)
+                until_us = self._claims[event.node].time_us if is_ready else event.time_us - GRACE_US
+                self._check(report, self._known_until(_MIRRORED[report.what], until_us))
         self._reports.clear()
 
     def _known_until(self, prefixes: tuple[str, ...], until_us: int) -> _Known:

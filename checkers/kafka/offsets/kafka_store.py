@@ -111,7 +111,9 @@ class KafkaStore:
         for partition, offset in answer.offsets_in(KAFKA).items():
             commits = self._commits.get((answer.key, partition), ())
             known = [commit for commit in commits if epoch < 0 or commit.position[0] <= epoch]
-            yield Fetch(invocation, answer, partition, offset, known, "coordinator", source, compacted)
+            yield Fetch(
+                invocation, answer, partition, offset, known, server="coordinator", source=source, compacted=compacted
+            )
 
     def markers_of(self, commit: Commit) -> list[Appended]:
         """Return the COMMIT markers that have ended a transaction's record. A marker can be truncated and rewritten."""

@@ -67,8 +67,9 @@ class LastingFailures:
         return late_us is not None and invocation.time_us >= late_us and not has_own_rule(invocation)
 
     def take_success(self, invocation: ev.KafkaOperation) -> None:
-        for failures in self._failures_of(invocation) if self.is_watched(invocation) else ():
-            failures.clear()
+        if self.is_watched(invocation):
+            for failures in self._failures_of(invocation):
+                failures.clear()
 
     def take_failure(self, request: FailedRequest) -> None:
         for failures in self._failures_of(request.invocation):

@@ -64,12 +64,15 @@ class UnusedRules:
         if hasattr(config, "workeroutput"):
             config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(self._checked)
             return
-        for file, line, name, tests in (*unused, *self._of_workers) if self._ran else ():
-            if (file, line, name) not in self._checked:
-                fails = tests is not None and self._ran.issuperset(tests)
-                advice = f"; add @pytest.mark.fencepost(user_rules=[{name}]) to a test" if fails else " in this session"
-                place = os.path.relpath(file, config.invocation_params.dir)
-                self._lines[f"{place}: no test has checked the rule {name}{advice}"] = fails
+        if self._ran:
+            for file, line, name, tests in (*unused, *self._of_workers):
+                if (file, line, name) not in self._checked:
+                    fails = tests is not None and self._ran.issuperset(tests)
+                    advice = (
+                        f"; add @pytest.mark.fencepost(user_rules=[{name}]) to a test" if fails else " in this session"
+                    )
+                    place = os.path.relpath(file, config.invocation_params.dir)
+                    self._lines[f"{place}: no test has checked the rule {name}{advice}"] = fails
         if any(self._lines.values()) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus, context.summary = pytest.ExitCode.TESTS_FAILED, None
 

@@ -96,7 +96,7 @@ class ExactTarget(RealTarget, Protocol):
         """Return the spec with all that a repetition needs. It is called before `clients`."""
 
     def open_cluster(self, seed: int, is_fresh: bool = False) -> AbstractContextManager[Any]:
-        """is_fresh: the cluster shares nothing with those of earlier runs."""
+        """Open the cluster of a run. A fresh one shares nothing with those of earlier runs."""
 
 
 class RunRequest(NamedTuple):

@@ -80,7 +80,7 @@ def _simulated_schedule(options: RealKafkaOptions) -> WrittenSchedule | None:
 
 
 def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -> Planned:
-    """stored: has the settings that the options do not give."""
+    """Plan a run from the options. `stored` has the settings that they do not give."""
     mode, shape, given = described_cluster(options)
     class_path = _class_path(options, mode)
     own, topics, producer, consumer = _settings(given)
@@ -178,7 +178,7 @@ def _settings(given: "Configuration") -> list[dict[str, str]]:
     Raises InputError for one that only the model has.
     """
     of_model = [item for name, item in given.cluster.given.items.items() if name.startswith("fencepost.")]
-    for item in (*of_model, *given.old_consumers.items.values()):
+    if (item := next(iter([*of_model, *given.old_consumers.items.values()]), None)) is not None:
         raise InputError(f"{item.origin}: {item.name} has no effect with --virtual-time; use `fencepost run`")
     remark(*given.producers.remarks, *given.consumers.remarks)
     parts = (given.cluster.given, given.topics, given.producers, given.consumers)

@@ -76,12 +76,12 @@ def shrink(options: ShrinkOptions) -> int:
         return shrink_whole_kafka(
             whole_kafka,
             run_dir,
-            options.kafka_home,
-            store,
-            options.rule,
-            options.budget,
-            options.as_json,
-            options.verbose,
+            home=options.kafka_home,
+            store=store,
+            rule=options.rule,
+            budget_us=options.budget,
+            as_json=options.as_json,
+            verbose=options.verbose,
         )
     kafka_code = given_code(run_dir, options)
     if is_virtual(run_dir):

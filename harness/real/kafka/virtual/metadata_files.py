@@ -32,10 +32,11 @@ class MetadataFiles:
             end_offset = header.base_offset + header.last_offset_delta + 1
             if end_offset > high_watermark or header.base_offset != self.next_offset:
                 break
-            for record in () if header.attributes & CONTROL else read_records(batch, sys.maxsize):
-                found += self._schemas.for_history(
-                    self.next_offset + record.offset_delta, record.value or b"", OF_TOPICS
-                )
+            if not header.attributes & CONTROL:
+                for record in read_records(batch, sys.maxsize):
+                    found += self._schemas.for_history(
+                        self.next_offset + record.offset_delta, record.value or b"", OF_TOPICS
+                    )
             self.next_offset = end_offset
         return found
 

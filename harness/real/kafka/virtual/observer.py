@@ -113,6 +113,7 @@ class VirtualObserver(ObservedMetadata):
             "has_heartbeats": not cluster.zookeepers,
         }
         answer = self._ask(OBSERVER_HOST, request, "stale-requests")
-        for name, error in answer["errors"].items() if answer else ():
-            refusal, epochs = None if error == "NONE" else error, {"broker_epoch": _STALE_EPOCH}
-            cluster.recorder.observe(0, "stale-request", controller, None, {"request": name}, refusal, epochs)
+        if answer:
+            for name, error in answer["errors"].items():
+                refusal, epochs = None if error == "NONE" else error, {"broker_epoch": _STALE_EPOCH}
+                cluster.recorder.observe(0, "stale-request", controller, None, {"request": name}, refusal, epochs)
