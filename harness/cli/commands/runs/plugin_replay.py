@@ -25,6 +25,8 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.run_options.stored_run import with_missing_reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.plugins.plugin import (
     Plugin,
@@ -55,14 +57,20 @@ def replay_edited(
     edits = edits_since(run_directory, plugins, code)
     spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(code)
     require_code(spec.user_rules, str(run_directory))
+    stored_rules = {violation.rule for violation in stored_report(run_directory).violations}
     with ProgressDisplay() as watch:
         result = run(spec, watch=watch)
+        # The reads change the history, so they are added only before a failure is called gone.
+        if _outcome(stored_rules, result)[0] is False:
+            with_reads, notes = with_missing_reads(spec, str(run_directory))
+            if notes:
+                remark(*notes)
+                result = run(with_reads, watch=watch)
         if code is not None:  # the explanation repeats the run, and must not stop at breakpoints again
             result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
         name_flaws(result, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
-    stored_rules = {violation.rule for violation in compared.report.violations}
     remains, outcome = _outcome(stored_rules, result)
     compared = replace(compared, gaps=_new_problems(stored_rules, result, remains))
     is_fixed = (

@@ -178,6 +178,12 @@ def test_a_failure_names_its_plugin_and_replay_tries_a_fix(fencepost: Command, m
     assert code == 2
     assert json.loads(printed)["failure_remains"] is False
     assert "has been edited" in fencepost("debug", *MINE)[2]
+    # Shrinking removes final reads. A failure is not called gone without them.
+    spec = json.loads((stored := Path("store/kraft-1/spec.json")).read_text())
+    assert "final read" not in fencepost("replay", *MINE)[2]
+    stored.write_text(json.dumps(spec | {"workload": [op for op in spec["workload"] if op["f"] != "final-read"]}))
+    _, printed, error = fencepost("replay", *MINE)
+    assert ("the failure is gone" in printed, "final read" in error) == (True, True)
 
     write("open('loaded', 'w').close()")
     for command in ("replay", "debug", "shrink", "run --schedule store/kraft-1"):
