@@ -11,6 +11,7 @@ import argparse
 import ctypes
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -27,13 +28,17 @@ _PR_SET_CHILD_SUBREAPER = 36
 def _campaign(arguments: Sequence[str], seeds: int) -> tuple[float, float, str]:
     """Return the CPU time and the wall-clock time of one seed in seconds, and the campaign's verdict."""
     cpu_s, wall_s = sum(os.times()[2:4]), time.monotonic()
-    with tempfile.TemporaryDirectory() as store:
-        common = ["--runs", str(seeds), "--jobs", "1", "--duration", "60s", "--no-shrink", "--json", "--store", store]
-        done = subprocess.run([sys.executable, "-m", "fencepost", *arguments, *common], capture_output=True, text=True)
+    store = tempfile.mkdtemp(prefix="fencepost-benchmark-")
+    common = ["--runs", str(seeds), "--jobs", "1", "--duration", "60s", "--no-shrink", "--json", "--store", store]
+    done = subprocess.run([sys.executable, "-m", "fencepost", *arguments, *common], capture_output=True, text=True)
     with suppress(ChildProcessError):
         while True:
             os.wait()
     verdict = json.loads(done.stdout)["verdict"] if done.stdout else done.stderr.strip()
+    if done.returncode == 0:
+        shutil.rmtree(store)
+    else:  # a run in real time cannot be repeated
+        verdict += f", stored in {store}"
     return (sum(os.times()[2:4]) - cpu_s) / seeds, (time.monotonic() - wall_s) / seeds, verdict
 
 
