@@ -134,7 +134,11 @@ class LogFiles:
     def take(self, change: FileChange, name: str, number: int, data: bytes) -> None:
         """Take a change of a file in the folder. For a move, `data` is the new name."""
         if change is FileChange.OPENED and name.endswith((_LIVE, _CLEANED)):
-            self._segments.setdefault(name, _Segment(int(name.partition(".")[0])))
+            is_first = name.endswith(_LIVE) and not self._live()
+            opened = self._segments.setdefault(name, _Segment(int(name.partition(".")[0])))
+            # Recovery deletes all segments of a log that ends below its start offset (LogLoader.recoverLog).
+            if is_first and opened.base_offset > self.end_offset:
+                self._restart(opened.base_offset)
         if (segment := self._segments.get(name)) is None:
             return
         is_live = name.endswith(_LIVE)
@@ -158,6 +162,10 @@ class LogFiles:
             self.end_offset = end_offset
             (self._listener.lost if is_lost else self._listener.truncated)(old)
 
+    def _restart(self, start_offset: int) -> None:
+        old, self.end_offset = self.end_offset, start_offset
+        self._listener.restarted(old)
+
     def _rename(self, segment: _Segment, name: str, new_name: str) -> None:
         if new_name.endswith((_LIVE, _SWAP)):
             self._segments[new_name] = segment
@@ -176,7 +184,6 @@ class LogFiles:
         elif segment.base_offset > live[-1].base_offset:
             self._lower_end(live[-1].end_offset)
         elif len(live) == 1 and live[0].base_offset > self.end_offset:
-            old, self.end_offset = self.end_offset, live[0].base_offset
-            self._listener.restarted(old)
+            self._restart(live[0].base_offset)
         elif segment.base_offset < live[0].base_offset:
             self._listener.start_raised()

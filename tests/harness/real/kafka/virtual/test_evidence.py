@@ -160,6 +160,13 @@ def test_the_earliest_offset_shows_a_start_inside_a_segment(
     assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogStart)] == starts
 
 
+def test_recovery_begins_a_log_again_at_a_start_that_lies_beyond_its_end(cluster: Cluster) -> None:
+    cluster.rename(2, 0, "", ".deleted")
+    cluster.write(2, 3, batch(3, "d"))
+    assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogReset)] == [(2, 3)]
+    assert [one.records for one in cluster.all(ev.LogAppend)] == [["d"]]
+
+
 def test_a_swap_is_a_compaction_and_its_copy_shows_no_leader(cluster: Cluster) -> None:
     cleaned = batch(1, None, "c")
     cluster.write(1, 0, batch(0, "a") + batch(1, "b", "c"))
