@@ -8,11 +8,11 @@ period lasts `quiet_us`.
 all clients.
 
 *ServerEventuallyReturns*, *IsrEventuallyConverges.* The run waits for the whole recovery period. If it ends sooner
-while a server is missing, the verdict is UNKNOWN. The polls cover only the topics that the workload starts with, and
-Kafka's internal ones. They leave out topics that clients create during the run.
+while a server is missing, the verdict is UNKNOWN. In real time, the polls cover only Kafka's internal topics and those
+that the workload starts with.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -78,8 +78,9 @@ class Returns(BaseChecker):
         last_poll = timeline.last(NOW, ev.BrokerPolled) or heal
         observed_us = last_poll.time_us + _MISSED_POLLS_US if is_polled else end.time_us
         self.compared(RETURNS, len(polled) + len(timeline.all(ev.NodeStopped)))
-        self.compared(ISR, len(list(_last_states(timeline))))
-        for absence in absences(timeline, heal, polled, _MISSED_POLLS_US):
+        removed = self.state.metadata.removed
+        self.compared(ISR, len(list(_last_states(timeline, removed))))
+        for absence in absences(timeline, heal, polled, removed, _MISSED_POLLS_US):
             words = (
                 f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} server {absence.node} "
                 f"{absence.words}"
@@ -100,17 +101,21 @@ class Returns(BaseChecker):
         return super().finish()
 
 
-def absences(events: EventIndex, heal: ev.Heal, polled: Sequence[int], patience_us: int = 0) -> list[Absence]:
+def absences(
+    events: EventIndex, heal: ev.Heal, polled: Sequence[int], removed: Container[str], patience_us: int = 0
+) -> list[Absence]:
     """Return one `Absence` for each server that is not back at the end of the history.
 
     It names the first problem that applies: the process is down, the broker does not answer, or it is missing from an
     ISR. Servers that a permanent fault has removed are left out.
 
     polled: the brokers that must have answered a poll since the heal.
+    removed: the ids of the topics whose deletion the committed metadata shows.
     patience_us: for how long a broker may have missed its last polls.
     """
     found: dict[int, Absence] = {}
-    for absence in (*_stopped(events), *_silent(events, heal, polled, patience_us), *_out_of_sync(events, heal)):
+    silent, out_of_sync = _silent(events, heal, polled, patience_us), _out_of_sync(events, heal, removed)
+    for absence in (*_stopped(events), *silent, *out_of_sync):
         if absence.node not in heal.outside:
             found.setdefault(absence.node, absence)
     return list(found.values())
@@ -134,8 +139,8 @@ def _silent(events: EventIndex, heal: ev.Heal, brokers: Sequence[int], patience_
             )
 
 
-def _out_of_sync(events: EventIndex, heal: ev.Heal) -> Iterator[Absence]:
-    for seen in _last_states(events):
+def _out_of_sync(events: EventIndex, heal: ev.Heal, removed: Container[str]) -> Iterator[Absence]:
+    for seen in _last_states(events, removed):
         if seen.node in heal.outside:
             continue
         for replica in sorted({*seen.replicas} - {*seen.isr}):
@@ -143,14 +148,16 @@ def _out_of_sync(events: EventIndex, heal: ev.Heal) -> Iterator[Absence]:
             yield Absence(ISR, replica, words, seen)
 
 
-def _last_states(events: EventIndex) -> Iterator[ev.LeaderSeen]:
+def _last_states(events: EventIndex, removed: Container[str]) -> Iterator[ev.LeaderSeen]:
     """Yield the newest report of each partition whose topic still exists. Other brokers can lag behind its leader."""
     reports: dict[tuple[str, str | None], list[ev.LeaderSeen]] = {}
     for seen in events.all(ev.LeaderSeen):
         reports.setdefault((seen.key, seen.topic_id), []).append(seen)
-    for (key, _), own in reports.items():
+    for (key, topic_id), own in reports.items():
+        # A broker that lags can report a topic for the first time when it is already deleted.
+        created = (one for one in events.all(ev.CreateTopic, key=topic_of(key)) if one.topic_id == topic_id)
+        known_from = min(own[0].index, next(created, own[0]).index) if topic_id else own[0].index
         deletions = events.all(ev.DeleteTopic, key=topic_of(key))
-        if not any(
-            deletion.may_act_later or (deletion.type == OK and deletion.index > own[0].index) for deletion in deletions
-        ):
+        is_deleted = any(one.may_act_later or (one.type == OK and one.index > known_from) for one in deletions)
+        if not is_deleted and topic_id not in removed:
             yield max(own, key=lambda seen: (seen.leader_epoch, seen.told_by == seen.node, seen.index))

@@ -121,6 +121,19 @@ def test_one_missed_poll_and_a_stale_report_are_no_absence():
     assert history.checked_by(Returns).verdict == "valid"
 
 
+@pytest.mark.parametrize(("reported", "verdict"), [("old", "valid"), ("new", "invalid")])
+def test_a_topic_that_is_first_reported_after_its_deletion_needs_no_isr(reported, verdict):
+    history = Servers()
+    for f, topic_id in (("create-topic", "old"), ("delete-topic", None), ("create-topic", "new")):
+        history.client("invoke", f, "brief", {})
+        history.client("ok", f, "brief", {"topic_id": topic_id})
+    value = {"topic_id": reported, "isr": [11], "replicas": [11, 12], "told_by": 11}
+    history.observe("leader-seen", 11, value, "brief-0", leader_epoch=0)
+    history.heals()
+    history.polls(31)
+    assert history.checked_by(Returns).verdict == verdict
+
+
 def test_brokers_that_nobody_polled_are_not_blamed():
     history = Servers()
     history.heals()

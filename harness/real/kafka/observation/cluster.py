@@ -5,7 +5,7 @@ an observer polls their metadata, and `ObservedCluster` answers from what it saw
 operator's request, such as a reassignment.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.kafka.black_box.returns import absences
@@ -50,8 +50,8 @@ class ObservedCluster(RealCluster):
         events.take_all(list(self.recorder.events))
         return self._shows_recovery(events)
 
-    def _shows_recovery(self, events: EventIndex) -> bool:
-        return not absences(events, events.all(Heal)[-1], self.brokers)
+    def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
+        return not absences(events, events.all(Heal)[-1], self.brokers, removed)
 
     def roles(self) -> dict[str, list[int]]:
         """Return the active controller that the brokers report. Deposed controllers are not known."""

@@ -1,7 +1,7 @@
 """A Kafka cluster inside the JVM: KRaft nodes, or brokers with a ZooKeeper ensemble."""
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any
 
 from fencepost.checkers.kafka.recovery.committed_state import unrecovered
@@ -126,10 +126,12 @@ class VirtualCluster(MemberCluster):
     def begin_observing(self) -> None:
         """Do nothing: the observer has polled since the start."""
 
-    def _shows_recovery(self, events: EventIndex) -> bool:
-        if self.evidence and any(unrecovered(self.evidence.metadata, events, self.brokers, bool(self.zookeepers))):
-            return False
-        return super()._shows_recovery(events)
+    def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
+        if self.evidence is None:
+            return super()._shows_recovery(events, removed)
+        metadata = self.evidence.metadata
+        is_out_of_service = any(unrecovered(metadata, events, self.brokers, bool(self.zookeepers)))
+        return not is_out_of_service and super()._shows_recovery(events, metadata.removed)
 
     def roles(self) -> dict[str, list[int]]:
         if not self.zookeepers:
