@@ -74,6 +74,8 @@ class RealReader(OperationReader):
                 send.promise = send.answer
         by_record = {send.records[0]: send for send in partition.sends}
         logs = [final_log(asked, read, by_record) for asked, read in finals]
+        for log, (_, read) in zip(logs, finals, strict=True):
+            log.is_whole = not life.is_deleted and self._leader_ends_by(key, read.stable_offset or log.end_offset)
         # Of each isolation level, only the last read counts.
         last = {log.is_read_committed: log for log in logs}
         partition.finals = [log for log in logs if log in last.values()]
@@ -84,6 +86,14 @@ class RealReader(OperationReader):
             self._lasting.update(partition.sends)
             self._check_completeness(partition)
         return partition
+
+    def _leader_ends_by(self, key: str, end_offset: int) -> bool:
+        """Whether the replicas' logs, if the history has them, show that the last leader has no further record."""
+        return any(
+            ledger.newest is not None and ledger.replica(ledger.newest.node).end <= end_offset
+            for ledger in self.state.ledger.partitions.values()
+            if ledger.key == key and ledger.topic_id not in self.state.metadata.removed
+        )
 
     def _without_predecessors(
         self, partition: Partition, life: Life, sends: list[Send], reads: list[Read], finals: _Finals
@@ -98,6 +108,7 @@ class RealReader(OperationReader):
         finals = [(asked, read) for asked, read in finals if read not in stale]
         kept = {record for _, read in finals for _, record in read.records}
         doubtful = _maybe_in_predecessor(sends, predecessor, life)
+        doubtful = {send for send in doubtful if not self._was_appended_to_lasting_log(partition.key, send)}
         if finals and not partition.is_deleted:
             missing = [send for send in doubtful if send.records[0] not in kept and send.acks in self.promised_acks]
             self._gap(
@@ -112,15 +123,23 @@ class RealReader(OperationReader):
             finals,
         )
 
+    def _was_appended_to_lasting_log(self, key: str, send: Send) -> bool:
+        """Whether the replicas' logs, if the history has them, show the record only in a topic that still exists."""
+        topic_ids = {ledger.topic_id for ledger, _ in self.state.ledger.written(key, send.records[0])}
+        return bool(topic_ids) and topic_ids.isdisjoint(self.state.metadata.removed)
+
     def _explain_start(self, partition: Partition, life: Life, log: Log) -> None:
-        below = [send for send in partition.sends if send.offset is not None and send.offset < log.start_offset]
+        offsets = ((send, _offset_of(send)) for send in partition.sends)
+        below = {send: offset for send, offset in offsets if offset is not None and offset < log.start_offset}
         if not below:
             return
         starts = LogStarts(self.header, self.state, partition.key, life)
-        explained = [send for send in below if starts.may_have_removed(send.sent, send.offset or 0, log.event)]
+        explained = [send for send in below if starts.may_have_removed(send.sent, below[send], log.event)]
         log.cut_off = frozenset(below).difference(explained)
         log.deleted = frozenset(
-            send for send in explained if send.promise and starts.was_deleted(send.promise, send.offset or 0)
+            send
+            for send in explained
+            if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send])
         )
         self._deleted |= log.deleted
 
@@ -188,6 +207,12 @@ class RealReader(OperationReader):
         return Cause(
             setting=setting_behind_loss(self.header, self.state.timeline, partition.key, acks=acks, sent_us=sent_us)
         )
+
+
+def _offset_of(send: Send) -> int | None:
+    if isinstance(send.answer, ev.Txn):
+        return next(offset for _, record, offset in send.answer.sends if record == send.records[0])
+    return send.offset
 
 
 def _within(send: Send, life: Life) -> Send:

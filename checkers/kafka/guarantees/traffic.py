@@ -106,7 +106,7 @@ class Log:
     event: the one that shows them.
     source: what that is, for a message.
     began: it need not have the records that were promised from the event with this index on.
-    is_whole: the log ends here. A client's read proves that only with a later record, as the high watermark may lag.
+    is_whole: the log ends here. A client's read alone does not prove that, as the high watermark may lag.
     compacted_below: below this offset, compaction may have removed records.
     is_internal: it has the records that `Send.is_hidden` describes.
     next_offset: for an application, the offset after all records and markers.

@@ -140,14 +140,14 @@ class ExactlyOnce(TransactionChecker):
         return self.cause_of(*writers, offset=offset, position=position, shown_by=shown_by)
 
     def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[ev.FinalOffsets]) -> bool:
-        """Whether the final reads show all outputs of the group, and began after its last transaction."""
+        """Whether the final reads reach the ends of the group's outputs, and began after its last transaction."""
         history = self.state.transactions
         finals = [
             history.final_reads.get(partition) for transaction in transactions for partition in transaction.partitions
         ]
         began = min([offsets.invocation.index, *(final.call.invocation.index for final in finals if final)])
         return (
-            all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
+            all(final is not None and final.stable >= final.end for final in finals)
             and all(
                 transaction.completion.index < began or not transaction.completion.sends for transaction in transactions
             )
@@ -191,6 +191,10 @@ class ExactlyOnce(TransactionChecker):
             for record, offset in inputs.offsets.items()
             if offset < committed and (partition, offset) not in outputs
         ]
+        deleted = self._with_deleted_output(partition, transactions)
+        for unknown in [one for one in skipped if one[0] in deleted]:
+            self.skip(EXACTLY_ONCE, causes.EXPIRED)
+            skipped.remove(unknown)
         more = f", like {len(skipped) - 1} more" if len(skipped) > 1 else ""
         for offset, record in skipped:
             passing = _passing(transactions, partition, offset)
@@ -209,6 +213,20 @@ class ExactlyOnce(TransactionChecker):
                 cause=cause,
                 details=Details(keys=(group,)),
             )
+
+    def _with_deleted_output(self, partition: str, transactions: list[Transaction]) -> set[int]:
+        """Return the offsets of the inputs that may have had a committed output below a final read's log start.
+
+        Other rules check that a request or a setting explains that log start.
+        """
+        finals = self.state.transactions.final_reads
+        return {
+            completion.inputs[record][1]
+            for completion in (each.completion for each in transactions if each.completion.type != FAIL)
+            for key, record, offset in completion.sends
+            if record in completion.inputs and completion.inputs[record][0] == partition
+            if key in finals and (offset or 0) < finals[key].start
+        }
 
     def _check_aborted_inputs(self, group: str, outputs: _Outputs) -> None:
         """Report the first aborted input that a worker at read_uncommitted transformed. `reads` reports the others."""

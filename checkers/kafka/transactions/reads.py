@@ -18,8 +18,8 @@ A record's *writer* is the transaction that sent it. That was open until `ending
 *NoCommittedRecordSkipped*, *TxnAtomicity.* A read is compared only with the records of its own topic, and not with
 those of a deleted one of the same name.
 
-*TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN. In a simulated run, the logs show
-its marker.
+*TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN, unless an acknowledged
+DeleteRecords has removed it. In a simulated run, the logs show its marker.
 """
 
 from bisect import bisect_left, bisect_right
@@ -33,7 +33,7 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.log_starts import LogStarts
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC
+from fencepost.checkers.policy.causes import DELETED_TOPIC, EXPIRED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
@@ -222,6 +222,9 @@ class TransactionReads(TransactionChecker):
                 starts = LogStarts(self.header, self.state, partition, life)
                 if not starts.may_have_removed(sent, offset, final.call.completion):
                     return True
+                if starts.was_deleted(transaction.completion, offset):
+                    self.withdraw(ATOMICITY, EXPIRED)
+                    return False
         self._unchecked.append(record)
         return False
 

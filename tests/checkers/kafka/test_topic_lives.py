@@ -132,6 +132,50 @@ def test_transactions_count_in_the_life_of_their_topic(start: int, expected: str
     assert verdict(history, "transaction-reads") == expected
 
 
+@pytest.mark.parametrize(
+    ("offset", "outcome", "expected"), [(2, OK, "valid"), (2, INFO, "unknown"), (0, OK, "invalid")]
+)
+def test_delete_records_explains_a_missing_record_of_a_transaction(offset: int, outcome: str, expected: str) -> None:
+    history = ClientHistory(workload="transactions", observations=OWN_CLUSTER)
+    commit(history, "c", 0)
+    commit(history, "d", 2)
+    history.ask("delete-records", KEY, {"offset": offset}, {}, type_=outcome)
+    answer = {"records": [[2, "d"]], "log_start_offset": 2, "end_offset": 4, "stable_offset": 4}
+    history.ask("final-read", KEY, COMMITTED, answer)
+    assert verdict(history, "transaction-reads") == expected
+    assert (verdict(history) == "valid") == (expected == "valid")
+
+
+@pytest.mark.parametrize(("leaders_log", "expected"), [("d", "invalid"), ("dc", "unknown")])
+def test_the_logs_show_whether_a_missing_tail_is_lost(leaders_log: str, expected: str) -> None:
+    history = recreated(observations=[*OWN_CLUSTER, "log-append", "leader-start"])
+    removal = [[0, "TopicRecord", {"name": "orders", "topic_id": "old"}], [1, "RemoveTopicRecord", {"topic_id": "old"}]]
+    start = {"end_offset": 0, "high_watermark": 0, "epoch_start_offset": 0, "isr": [1], "replicas": [1]}
+    observe, epochs = history.recorder.observe, {"leader_epoch": 0, "partition_epoch": 0}
+    observe(
+        history.now_us,
+        "metadata-applied",
+        1,
+        None,
+        {"records": removal, "end_offset": 2, "role": "controller"},
+        None,
+        epochs,
+    )
+    observe(history.now_us, "leader-start", 1, KEY, {"topic_id": "new", **start}, None, epochs)
+    appended = {"topic_id": "new", "base_offset": 0, "records": ["d", "c"], "role": "leader"}
+    observe(history.now_us, "log-append", 1, KEY, appended, None, epochs)
+    history.produce("d", 0)
+    history.produce("c", 1)
+    cut = {"topic_id": "new", "end_offset": len(leaders_log), "old_end_offset": 2, "high_watermark": 0}
+    observe(history.now_us, "log-truncate", 1, KEY, cut, None, epochs)
+    history.final("d")
+    result = history.results()["client-guarantees"]
+    assert (result.verdict, ["beyond the end" in gap for gap in result.gaps]) == (
+        expected,
+        [True] * (expected == "unknown"),
+    )
+
+
 def shortened(history: ClientHistory) -> str:
     """Write two records, and return the verdict of a final read that begins with the second, five seconds later."""
     history.produce("a", 0)

@@ -171,6 +171,19 @@ def test_each_input_below_the_committed_offset_has_one_output(history, words):
     assert result.verdict == ("invalid" if words else "valid")
 
 
+@pytest.mark.parametrize(("committed", "verdict"), [(2, "valid"), (3, "invalid")])
+def test_a_deleted_output_explains_only_its_own_input(committed, verdict):
+    history = TransactionHistory()
+    for place in range(2):
+        fields = {"inputs": {f"o{place}": ["in-0", place]}, "offsets": {"in-0": place + 1}}
+        history.end(history.begin(group="g", transform=True), "ok", ("out-0", f"o{place}", place), **fields)
+    history.final_read("in-0", {offset: f"i{offset}" for offset in range(3)})
+    history.final_read("out-0", {1: "o1"}, start=1)
+    history.call("final-offsets", "g", {}, {"offsets": {"in-0": committed}})
+    result = result_of(REAL, history.events, ExactlyOnce)
+    assert (result.verdict, result.unchecked) == (verdict, {("ExactlyOnceTransform", "expired"): 1})
+
+
 @pytest.mark.parametrize(("outcome", "committed", "is_tested"), [("fail", -1, False), ("ok", 1, True)])
 def test_a_simulated_run_says_if_its_pipeline_had_no_output(outcome, committed, is_tested):
     header = {key: value for key, value in REAL.items() if key != "target"}
