@@ -9,6 +9,7 @@ from fencepost.model.bugs.registry import KnownBug
 
 PAGE = Path(__file__).parents[1] / "findings" / "flaws-found-in-kafka.md"
 _TABLE = re.compile(r"(?<=<!-- `make docs` writes this table. -->\n\n)(?:\|.*\n)+")
+_COMMANDS = "Commands for the other flaws"
 _MODES = {"any": "", "kraft": "KRaft", "zk": "ZooKeeper mode", "migration": "a migration"}
 
 
@@ -24,10 +25,18 @@ def confirmed() -> list[KnownBug]:
     return [bug for bug in all_entries().values() if bug.releases.seen and not bug.releases.fixed]
 
 
+def commands(page: str) -> dict[str, str]:
+    """Return the page's table of commands: the command for the ids in each row."""
+    section = page.partition(f"\n## {_COMMANDS}\n")[2].partition("\n## ")[0]
+    return dict(re.findall(r"^\| (.+) \| `(.+)` \|$", section, re.MULTILINE))
+
+
 def descriptions(bug: KnownBug) -> list[str]:
-    """Return the links to the page's sections that name the flaw in their heading, and to its bug reports."""
+    """Return the links to the page's sections that name the flaw, to its row of commands, and to its bug reports."""
     name = rf"(?<![\w-]){bug.bug_id}(?![\w-])"
-    headings = re.findall(rf"^#+ (.*{name}.*)", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    page = PAGE.read_text(encoding="utf-8")
+    headings = re.findall(rf"^#+ (.*{name}.*)", page, re.MULTILINE)
+    headings += [_COMMANDS for flaws in commands(page) if re.search(name, flaws)]
     reports = [
         report.name
         for report in sorted(PAGE.parent.glob("*.md"))

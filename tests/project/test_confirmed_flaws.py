@@ -6,15 +6,13 @@ import shlex
 import pytest
 from locations import ROOT
 
-from docs.generate.flaws import PAGE, confirmed, descriptions
+from docs.generate.flaws import PAGE, commands, confirmed, descriptions
 from fencepost.model.bugs.registry import KnownBug
 
 _PAGE = PAGE.read_text().replace("\\\n", "")
 _CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("\n## ")[0]
-#: Of the flaws that others have reported, only the model shows the last.
-_CONFIRMED += _PAGE.partition("\n## Reported by others\n")[2].partition("\n### ROLL-BACK-EPOCH")[0]
-#: A flaw's heading -> its text.
-_FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:])
+#: A flaw's heading -> its text, and the ids of a row -> its command.
+_FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:]) | commands(_PAGE)
 _REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"
 _OF_CATALOGUE = _REAL_RUNS.parents[1] / "written" / "test_on_real_brokers.py"
 
@@ -36,15 +34,16 @@ def test_the_page_lists_confirmed_flaws() -> None:
 
 @pytest.mark.parametrize("flaw", _FLAWS)
 def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
-    commands = re.findall(r"^ *((?:pytest|fencepost real kafka) .*)", _FLAWS[flaw], re.MULTILINE)
-    assert commands
-    assert all(map(is_run_on_real_brokers, commands))
+    shown = re.findall(r"^ *((?:pytest|fencepost real kafka) .*)", _FLAWS[flaw], re.MULTILINE)
+    assert shown
+    assert all(map(is_run_on_real_brokers, shown))
 
 
 def test_a_confirmed_flaw_has_one_description() -> None:
-    """The guide to real servers describes the one that has none here."""
-    counts = {bug.bug_id: len(descriptions(bug)) for bug in confirmed()}
-    assert {bug_id: count for bug_id, count in counts.items() if count != 1} == {"ZOOKEEPER-4882": 0}
+    """Only the catalogue describes a flaw without a command. The guide to real servers has ZooKeeper's."""
+    assert [bug.bug_id for bug in confirmed() if len(descriptions(bug)) > 1] == []
+    missing = [bug.bug_id for bug in confirmed() if not descriptions(bug) and "no command" not in bug.releases.caveat]
+    assert missing == ["ZOOKEEPER-4882"]
 
 
 @pytest.mark.parametrize("bug", confirmed(), ids=lambda bug: bug.bug_id)
