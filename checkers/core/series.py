@@ -130,7 +130,7 @@ class Series:
         if self.has_too_many_set_aside:
             kind = next(kind for kind, _ in self.set_aside.most_common() if kind != GapKind.ACCEPTED_FLAW)
             share = f"{self.set_aside.total() - self.accepted_flaws} of {count(self.runs, 'run')} tested nothing"
-            limit = f"at most {self.share:.0%} may be set aside"
+            limit = f"at most {self.share:.0%} may do so"
             gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
         if self.accepted_flaws and not self.tested:
             gaps.append(Gap(GapKind.NOT_CHECKED, "no run passed without an accepted flaw; try more seeds"))

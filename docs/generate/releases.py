@@ -69,7 +69,7 @@ fencepost campaign --as-released --kafka-version 4.4 --accept known
 fencepost campaign --as-released --kafka-version 4.4 --accept ISR-EQUAL-EPOCH,COMPACTED-EPOCH-START
 ```
 
-An accepted run is set aside and stored, and the summary still shows its harm. Any number of runs can be accepted, but
+An accepted run is stored but not counted, and the summary still shows its harm. Any number of runs can be accepted, but
 at least one must pass. A run is accepted only if all of this holds:
 
 - Each rule that it broke was traced to accepted flaws, in this very run.

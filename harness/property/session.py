@@ -82,7 +82,7 @@ class SessionSummary:
             _add_guarantees(screen, Summary(of_program, in_pytest=True))
         _add_guarantees(screen, Summary(of_cluster, in_pytest=True) if has_both else summary)
         if self.set_aside:
-            screen.listed("set aside", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])
+            screen.listed("not counted", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])
         if self.expected_failures:
             screen.listed("not valid", [f"{count(self.expected_failures, 'more run')}, as the tests expect"])
         screen.show()

@@ -45,7 +45,7 @@ class Suspect(NamedTuple):
     @property
     def set_aside(self) -> str:
         """The reason for UNKNOWN that replaces a violation if `--accept` names this bug."""
-        return f"set aside by --accept {self.name}: {self.library} {self.symptom}"
+        return f"not counted because of --accept {self.name}: {self.library} {self.symptom}"
 
     @property
     def blame(self) -> Blame:

@@ -11,7 +11,7 @@ from fencepost.histories.text.plurals import count
 
 #: So many exits at one record are a crash loop. A service that counts its attempts gives up after three or five.
 CRASH_ROUNDS = 6
-_SET_ASIDE = "Skip a record that cannot be processed, or set it aside"
+_SET_ASIDE = "Skip a record that cannot be processed, or dead-letter it"
 
 
 def why_stalled(

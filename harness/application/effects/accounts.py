@@ -130,7 +130,7 @@ class ConsumerAccounts:
             return "those keys expire, but would have lived for over a day"
         keepers = [self._keeper_of(self.inputs[number]) for number in sorted(missing)]
         if keepers and all(keepers) and not effect.is_for_all:
-            return f"that input is set aside in {keepers[0]}, so only a copy is missing"
+            return f"that input is dead-lettered in {keepers[0]}, so only a copy is missing"
         if missing and (holder := self.holder_of(missing)) and self._are_oldest(effect, missing):
             return f"only the oldest inputs are missing, and {holder} has them, so the service may have deleted them"
         return ""

@@ -314,7 +314,7 @@ class Comparison(RunView):
             is_doubtful = kind_of(place) not in (Kind.TOPIC, Kind.TABLE) or self.is_read(place)
             is_doubtful |= self.demands.per_input(effect.place) is not None and not is_for_failures(place)
             if is_doubtful and self.demands.of(place) is None:
-                advice = f"if it is set aside there, add {effects_line(place, Demand.DEAD_LETTERS)}"
+                advice = f"if it is dead-lettered there, add {effects_line(place, Demand.DEAD_LETTERS)}"
                 advice += '; "ignored" makes it a loss'
                 what = f"input that is missing in {effect.place} is in {place} ({count(inputs, 'record')})"
                 yield Difference(Severity.QUESTION, what, advice)

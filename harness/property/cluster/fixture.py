@@ -172,7 +172,7 @@ class ClusterRun:
     def assert_valid(self) -> "ClusterRun":
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
-        A Hypothesis example in which no generated fault was injected, or whose operations tested nothing, is set aside.
+        A Hypothesis example in which no generated fault was injected, or whose operations tested nothing, is not counted.
         The test fails if too many examples are.
         """
         __tracebackhide__ = True

@@ -1,6 +1,6 @@
 """Checks that a fault does not turn a dead letter into a loss.
 
-*NoSkippedInput.* If a service sets an unusual input aside in a topic for dead letters, a sweep fails that write. The
+*NoSkippedInput.* If a service writes an unusual input to a dead-letter topic, a sweep fails that write. The
 input must then still reach that topic, or another output of its pipeline. If another place keeps it with and without
 that fault, only a copy is missing, and the run is UNKNOWN.
 
@@ -47,7 +47,7 @@ def missing_dead_letter(reader: ApplicationReader, accounts: Sequence[Account]) 
     attempts = [send.sent.index for partition in reader.of_topics([topic]) for send in partition.sends]
     if copies and not reader.app_header.allows(SKIPPED, topic):
         question = (
-            f"1 unusual record is set aside in {copies[0]}, but {topic} lacks the copy that it gets without the fault; "
+            f"1 unusual record went to {copies[0]}, but {topic} lacks the copy that it gets without the fault; "
             f"if that is harmless, add {effects_line(f'topic:{topic}', 'optional')}; otherwise commit only after that "
             "copy is acknowledged"
         )

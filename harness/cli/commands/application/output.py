@@ -268,7 +268,7 @@ def _junit_cases(cases: Sequence[ScenarioResult], conclusion: Conclusion) -> Ite
                 case.name, junit.SKIPPED, f"{case.verdict.replace('-', ' ')}: {_why(case)}", seconds=seconds
             )
         elif case.state is State.ACCEPTED and conclusion.verdict != "unknown":
-            yield junit.JunitCase(case.name, junit.SKIPPED, "set aside by --accept", seconds=seconds)
+            yield junit.JunitCase(case.name, junit.SKIPPED, "not counted because of --accept", seconds=seconds)
         elif case.report is None:
             yield junit.JunitCase(case.name, case.outcome.verdict, report.gaps[0].message)
         else:

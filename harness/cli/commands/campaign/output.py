@@ -99,7 +99,7 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", size, limit_s)))
         set_aside = campaign.series.set_aside.total()
         counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - set_aside)
-        words = [f"{name} {number}" for name, number in (*counts, ("set aside", set_aside)) if number]
+        words = [f"{name} {number}" for name, number in (*counts, ("not counted", set_aside)) if number]
         also = "   ".join(filter(None, (workers_words(campaign.workers), *words)))
         watch.at(campaign.done + campaign.waiting - done_before, also, campaign.resumed - resumed_before)
 
@@ -249,7 +249,7 @@ def add_verdict(
     of_failures = (gap for outcomes in campaign.failures_by_rule().values() for gap in outcomes[0].gaps)
     screen.listed("plugin", [gap.message for gap in of_failures if gap.kind in OF_PLUGINS][:1])
     if accepted := campaign.series.set_aside[GapKind.ACCEPTED]:
-        screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, set aside by --accept"])
+        screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, which --accept tolerates"])
     add_table()
     add_comparison(screen, campaign.comparison, bool(campaign.count("invalid")), partial(_rerun, campaign))
     if campaign.refuted_by_comparison() and campaign.config.plugins:

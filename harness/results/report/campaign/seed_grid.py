@@ -13,7 +13,7 @@ ReportLink = Callable[[str | None], str | None]
 
 MOST_SQUARES = 1000
 #: A square has the first of these states that any of its seeds has.
-_WORST_FIRST = ("invalid", "unknown", "valid", "set aside")
+_WORST_FIRST = ("invalid", "unknown", "valid", "not counted")
 
 
 def seed_grid(seeds: Iterable[SeedResult], runs: int, link: ReportLink) -> dict[str, Any]:
@@ -36,4 +36,4 @@ def seed_grid(seeds: Iterable[SeedResult], runs: int, link: ReportLink) -> dict[
 
 
 def _state(seed: SeedResult) -> str:
-    return "set aside" if seed.is_set_aside else seed.verdict
+    return "not counted" if seed.is_set_aside else seed.verdict

@@ -23,6 +23,11 @@ class CaseState(StrEnum):
     SET_ASIDE = "set aside"
     NOT_RUN = "not run"
 
+    @property
+    def words(self) -> str:
+        """The state as the page shows it. JSON has the value."""
+        return "not counted" if self is CaseState.SET_ASIDE else self.value
+
 
 class StepRow(NamedTuple):
     """A step of a failover. cases: by kind of fault, the name of its case. Steps of one instant share some cases."""
@@ -93,7 +98,7 @@ class SweepGrid(NamedTuple):
             return (
                 None
                 if name is None
-                else {"name": name, "state": self.states[name], "report": link(self.runs.get(name))}
+                else {"name": name, "state": self.states[name].words, "report": link(self.runs.get(name))}
             )
 
         def grid(failover: FailoverGrid) -> dict[str, Any]:
@@ -108,7 +113,7 @@ class SweepGrid(NamedTuple):
                 }
                 for step in failover.steps
             ]
-            totals = Counter(state for name, state in self.states.items() if name in names)
+            totals = Counter(state.words for name, state in self.states.items() if name in names)
             return {"title": str(failover.title), "totals": totals, "alone": cell(alone), "rows": rows}
 
         return {

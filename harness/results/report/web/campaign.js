@@ -133,7 +133,7 @@ function failoverGrid({title, totals, alone, rows}, kinds) {
 
 function sweepSection({kinds, lines, failovers}) {
   const states = ["valid", "invalid", "unknown", "not fired", "not run"];
-  if (failovers.some(failover => failover.totals["set aside"])) states.push("set aside");
+  if (failovers.some(failover => failover.totals["not counted"])) states.push("not counted");
   return section(
     "sweep",
     "Steps and faults of each failover",

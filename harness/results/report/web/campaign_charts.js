@@ -19,7 +19,7 @@ function seedSquare({state, title = null, report = null}) {
 
 function seedGrid({squares, per_square, totals}) {
   const key = Object.entries(totals).map(([state, total]) =>
-    element("span", {}, seedSquare({state}), `${number(total)} ${state}`, state === "set aside" ? " (not counted)" : ""),
+    element("span", {}, seedSquare({state}), `${number(total)} ${state}`),
   );
   const scale = per_square > 1 ? `A square has the worst verdict of ${number(per_square)} runs.` : "A square is one run.";
   return [
