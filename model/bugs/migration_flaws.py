@@ -1,4 +1,4 @@
-"""Flaws of the migration in Kafka 3.9 that Fencepost found (docs/findings/flaws-found-in-kafka.md)."""
+"""Flaws of the migration in Kafka 3.9 that Fencepost found (docs/reference/bugs.md)."""
 
 from typing import Any
 

@@ -5,7 +5,7 @@ But once it has seen a newer connection of the sender, whatever arrives on an ol
 know what other controllers have seen, so it also distrusts the connections from before its own epoch.
 
 The receiver closes such a connection without an answer. If the sender still uses it, it retries on a new one.
-docs/findings/flaws-found-in-kafka.md describes what the late requests do in Kafka.
+docs/reference/bugs.md lists what the late requests do in Kafka.
 """
 
 from typing import Any

@@ -5,7 +5,7 @@ controller epoch from the claim, and the broker epoch of the registration with t
 last sent, and is compared with the image.
 
 A broker that has registered again gets the full state once it is unfenced, and deletes its other logs. In Kafka 3.9 it
-does that only after a controller failover (see docs/findings/flaws-found-in-kafka.md). Unlike a ZooKeeper-mode
+does that only after a controller failover (see docs/reference/bugs.md). Unlike a ZooKeeper-mode
 controller, this one sends every ISR change in a LeaderAndIsr, deletes topics at once, and deletes reassigned replicas.
 
 Not modelled: Kafka 3.9 lists fenced brokers as live, and keeps sending its queued requests after it loses leadership.
