@@ -172,8 +172,8 @@ class ClusterRun:
     def assert_valid(self) -> "ClusterRun":
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
-        A Hypothesis example in which no generated fault was injected, or whose operations tested nothing, is not counted.
-        The test fails if too many examples are.
+        A Hypothesis example does not count if no generated fault was injected, or if its operations tested nothing.
+        The test fails if there are too many of those.
         """
         __tracebackhide__ = True
         if not self._passes():
