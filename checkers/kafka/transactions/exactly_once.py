@@ -89,13 +89,13 @@ class ExactlyOnce(TransactionChecker):
     def _untested(self, reason: str) -> None:
         """Record why exactly-once processing was not tested.
 
-        A real run is UNKNOWN. A simulated run gets a note and a count, because it has tested the other rules.
+        A real run is UNKNOWN. A simulated run gets only a note, because it has tested the other rules.
         """
         if self.is_real:
             self.gap(reason, GapKind.IDLE_WORKLOAD)
         else:
             self.notes.append(reason)
-            self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
+        self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
 
     def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
         """Return the number of inputs with an output."""

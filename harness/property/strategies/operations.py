@@ -22,6 +22,8 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, TOPICS, GeneratedCluster, partition_names
 from fencepost.harness.property.strategies.clusters import marked_spec
+from fencepost.harness.property.strategies.random_source import SEEDS, part_of
+from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.simulation.spec.operations.kinds import KINDS
 from fencepost.harness.simulation.spec.operations.reading import read_operation
 from fencepost.harness.simulation.spec.operations.values import TOPIC_LIST
@@ -35,6 +37,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.values import WrongValueError
 from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.spellings import python_literal, short_time
 from fencepost.nemesis.core.targets import RandomSource
 
@@ -46,6 +49,10 @@ _BURST, _BURST_GAP_US = 20, 20_000
 _TRANSACTION_BURST = 3
 #: About so many operations make a steady load.
 _STEADY_OPERATIONS = 30
+#: The chance that a new workload of `transactions` is such a load.
+_STEADY_SHARE = 0.8
+#: The default for the maximum number of bursts in a workload.
+_BURSTS = 10
 #: The functions that can be generated, the simplest first.
 FUNCTIONS = (
     "produce",
@@ -123,7 +130,15 @@ def steady_load(
     templates = _templates(tuple(functions), spec.shape.brokers, tuple(topics))
     gap_us = _AT_US * max(1, spec.duration_us // _STEADY_OPERATIONS // _AT_US)
     times_us = range(BEGIN_US, spec.duration_us, gap_us)
-    return [_operation(at_us, rng.below(spec.shape.clients), *rng.choice(templates)) for at_us in times_us]
+    return [_operation(at_us, rng.below(spec.shape.clients), *_lasting(rng, templates)) for at_us in times_us]
+
+
+def _lasting(rng: RandomSource, templates: Sequence[tuple[str, dict[str, Any]]]) -> tuple[str, dict[str, Any]]:
+    """Choose an operation. Most transactions wait before they end, because faults seldom meet one that is prompt."""
+    f, fields = rng.choice(templates)
+    if "steps" in fields and _PAUSE not in fields["steps"] and rng.chance(3, 4):
+        fields = {**fields, "steps": [*fields["steps"], _PAUSE]}
+    return f, fields
 
 
 def _operation(at_us: int, client: int, f: str, fields: dict[str, Any]) -> ClientOperation:
@@ -164,7 +179,7 @@ def workloads(
     duration: str | None = None,
     topics: Sequence[str] = TOPICS,
     functions: Sequence[str] = USUAL,
-    max_size: int = 10,
+    max_size: int = _BURSTS,
 ) -> list[ClientOperation]:
     """Generate a workload: up to `max_size` bursts of one operation each, in time order.
 
@@ -175,17 +190,23 @@ def workloads(
     return sorted([operation for part in parts for operation in part], key=itemgetter("at_us"))
 
 
+@st.composite
 def transactions(
+    draw: st.DrawFn,
     clients: int | None = None,
     duration: str | None = None,
     topics: Sequence[str] = TOPICS,
-    max_size: int = 10,
-) -> st.SearchStrategy[list[ClientOperation]]:
+    max_size: int | None = None,
+) -> list[ClientOperation]:
     """Generate a workload of transactions, workers of an exactly-once pipeline, and plain writes and reads.
 
-    It is `workloads` with the functions `TRANSACTIONAL`, which `scenarios` accepts too.
+    It is `workloads` with the functions `TRANSACTIONAL`, which `faults_and_workloads` accepts too. Without `max_size`,
+    most examples are instead a steady load, so that a fault at any time meets open transactions.
     """
-    return workloads(clients, None, duration, topics, TRANSACTIONAL, max_size)
+    if max_size is None and draw_chance(_STEADY_SHARE):
+        spec = marked_spec(None, GeneratedCluster(None, None, clients, duration))
+        return draw(part_of(steady_load(Stream(draw(SEEDS), "transactions"), spec, topics, TRANSACTIONAL)))
+    return draw(workloads(clients, None, duration, topics, TRANSACTIONAL, _BURSTS if max_size is None else max_size))
 
 
 @st.composite

@@ -3,7 +3,10 @@
 import pytest
 from hypothesis import given, settings
 
+from fencepost.harness.property.strategies.operations import steady_load
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
+from fencepost.model.kernel.randomness import Stream
 from fencepost.strategies import TRANSACTIONAL, scenarios, transactions
 
 
@@ -12,6 +15,12 @@ from fencepost.strategies import TRANSACTIONAL, scenarios, transactions
 @pytest.mark.soak
 def test_generated_transactions_are_valid(cluster, workload):
     cluster.run([], workload).assert_valid()
+
+
+def test_most_transactions_of_a_steady_load_stay_open_for_a_while():
+    load = steady_load(Stream(1, "load"), RunSpec(0, duration_us=4_000_000), ["orders"], ["txn"])
+    waiting = [one for one in load if any(step[0] == "pause" for step in one["steps"])]
+    assert len(load) / 2 < len(waiting) < len(load)
 
 
 @pytest.mark.soak

@@ -90,6 +90,8 @@ def test_runs_use_the_release_and_share_a_jvm(cluster: ClusterUnderTest) -> None
 @pytest.mark.needs("jdk25")
 @pytest.mark.usefixtures("_kafka")
 def test_hypothesis_finds_kafka_20734_and_shrinks_it(pytester: pytest.Pytester) -> None:
+    # Hypothesis stops shrinking after five minutes, in which a busy machine gets through few examples.
+    pytester.makeconftest("from hypothesis.internal.conjecture import engine\nengine.MAX_SHRINKING_SECONDS = 600")
     result = pytester.runpytest_subprocess(pytester.makepyfile(SEARCH))
     result.assert_outcomes(failed=1)
     result.stdout.re_match_lines([r".*seed 0 of Kafka 4\.4\.0, [12] faults?"])

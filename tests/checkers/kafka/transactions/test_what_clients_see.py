@@ -193,6 +193,13 @@ def test_a_simulated_run_says_if_its_pipeline_had_no_output(outcome, committed, 
     assert not result.gaps
 
 
+def test_a_real_pipeline_without_output_is_only_idle(history):
+    """A property test sets such an example aside, and would fail for any other gap."""
+    history.end(history.begin(group="g", transform=True), "ok")
+    result = result_of(REAL | {"claims": []}, history.events, ExactlyOnce)
+    assert [gap.kind for claim in result.claims for gap in claim.gaps] == ["idle-workload"]
+
+
 def test_the_output_for_an_aborted_input_is_expected_at_read_uncommitted():
     history = pipeline("ok", committed=1, inputs=0, isolation_level="read_uncommitted")
     history.txn("fail", ("in-0", "i0", 0))
