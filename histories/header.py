@@ -256,6 +256,8 @@ class Header(_TypedObject):
     upgrade_to: str | None = None
     #: The rules that the simulation of a written workload has broken.
     simulated_violations: Sequence[str] = ()
+    #: The schedule is that of a known bug or of a simulated failure, so a run without violations proves nothing.
+    expects_failure: bool = False
     #: `plain`, `transactions`, `share` or `tiered`.
     workload: str | None = None
     consumer_properties: Mapping[str, str] = _NOTHING

@@ -60,10 +60,9 @@ _HEADER = """\
   `asked_acks` has their `acks` other than -1. `service_operations` counts the operations that were added.
 - `optional_writes`: a run may be valid although no produce succeeded.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
-- `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID, as does one in
-  `simulated_violations`. With an entry in `doubts`, not even the violations count. `virtual_time` marks whole Kafka.
-  If `recovery_checked` is
-  false, the recovery rules report no violation."""
+- `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID, as do
+  `simulated_violations` and `expects_failure`. With an entry in `doubts`, not even the violations count.
+  `virtual_time` marks whole Kafka. If `recovery_checked` is false, the recovery rules report no violation."""
 
 
 def render() -> str:

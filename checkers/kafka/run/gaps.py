@@ -32,13 +32,18 @@ class RunGaps(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        return bool(header.gaps or header.simulated_violations)
+        return bool(header.gaps or header.simulated_violations or header.expects_failure)
 
     def review(self, earlier: Sequence[Result]) -> None:
         shown = {str(violation.rule) for result in earlier for violation in result.violations}
         if hidden := [rule for rule in self.header.simulated_violations if rule not in shown]:
             self.gap(
                 f"the simulation of this release breaks {', '.join(hidden)}, which real servers do not show in this run"
+            )
+        if self.header.expects_failure and not shown:
+            self.gap(
+                "the schedule fails in the simulation; the timing of real servers differs, so a run without that "
+                "failure does not show that Kafka lacks it; try more seeds with --runs"
             )
 
     def finish(self) -> Result:

@@ -148,7 +148,7 @@ class TransactionReads(TransactionChecker):
                 rule,
                 words,
                 read.event,
-                writer.events,
+                (*writer.events, *self._markers_of(read.partition, record)),
                 key=read.partition,
                 cause=self.cause_of(writer, shown_by=read.event),
             )
@@ -269,21 +269,27 @@ class TransactionReads(TransactionChecker):
         if not missing:
             return
         partition, record, final = missing[0]
-        proof = (
-            f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
-            if seen is None or transaction.completion.type == OK
-            else "must have committed"
-        )
+        markers = self._markers_of(partition, record)
+        if seen is None or transaction.completion.type == OK:
+            proof = f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
+        else:  # either marker may be the wrong one
+            proof, markers = "must have committed", [*markers, *self._markers_of(visible[seen].partition, seen)]
         torn = "" if seen is None else f" The transaction is torn: {seen} was read from {visible[seen].partition}."
         self.report(
             ATOMICITY,
             f"The {transaction} {proof}, but the final reads lack {len(missing)} of its "
             f"{count(len(sends), 'record')}, first {record} in {partition}.{torn}",
             final.call.completion,
-            (*transaction.events, *(() if seen is None else (visible[seen].event.index,))),
+            (*transaction.events, *(() if seen is None else (visible[seen].event.index,)), *markers),
             key=partition,
             cause=self.cause_of(transaction),
         )
+
+    def _markers_of(self, partition: str, record: str) -> list[int]:
+        """Return the events of the markers that have decided a record, if the history shows the logs."""
+        appended = self.state.transaction_logs.appended
+        written = (appended[entry] for _, entry in self.state.ledger.written(partition, record) if entry in appended)
+        return [marker.event.index for one in written if (marker := one.final_marker)]
 
 
 def _covers(final: FinalReadCommitted, transaction: Transaction, offset: int | None) -> bool:

@@ -118,6 +118,13 @@ def test_a_wrong_step_in_raft_or_zab_has_its_message_and_that_has_its_epoch(bug_
     assert re.search(f"It acted on {message}", _explained(bug_id)[1]["because"][-1])
 
 
+def test_the_steps_of_a_torn_transaction_name_its_missing_marker() -> None:
+    result = run(bug_reproduction("KAFKA-20734").run)
+    torn = next(one for one in report_of(result).violations if one.rule == "TxnAtomicity")
+    remarks = [remark for step in Causes(result.header, result.events).steps(torn) for remark in step.remarks]
+    assert re.findall(r"got no marker in (\S+)", " ".join(remarks)) == ["payments-0"]
+
+
 def test_a_liveness_failure_says_what_is_retried_since_when() -> None:
     (line,) = [line for line in _explained("LATE-REGISTRATION")[1]["because"] if "retried" in line]
     assert "broker 1 sent BrokerHeartbeat" in line

@@ -35,10 +35,6 @@ from fencepost.model.configuration.known import client_fields
 from fencepost.nemesis.core.faults import Fault
 
 _OF_POLLS_AND_CLIENTS = ("leader-seen", "broker-polled", "stale-request", "node-started", "consumer-rebalanced")
-_NOT_REFUTED = (
-    "the schedule fails in the simulation; the timing of real servers differs, so a run without that failure does not "
-    "show that Kafka lacks it; try more seeds with --runs"
-)
 
 
 class VirtualTarget:
@@ -85,7 +81,6 @@ class VirtualTarget:
         with borrowed_jvm(self._class_path, is_fresh, self._agent) as jvm:
             jvm.begin(seed)
             cluster = VirtualCluster(self._virtual, jvm, self._class_path, self._has_evidence)
-            cluster.gaps += [_NOT_REFUTED] if self._virtual.expects_failure else []
             if cluster.evidence is not None:
                 cluster.evidence.keeps_messages = is_fresh
             yield cluster
@@ -117,6 +112,7 @@ class VirtualTarget:
         header = Header(
             release=virtual.release,
             virtual_time=True,
+            expects_failure=virtual.expects_failure,
             observations=[*_OF_POLLS_AND_CLIENTS, *(evidence.observations or ())],
             voters=list(cluster.first_voters),
             properties=dict(virtual.servers),

@@ -189,7 +189,10 @@ class Scope:
         return [self.time_us, *(event.time_us for event in self.evidence if event.type == INVOKE)]
 
     def _own_keys(self, history_index: HistoryIndex, key: str | None, details: Details) -> list[str]:
-        keys = [key, *(event.key for event in self.evidence if event.f != "disk-lost")]  # its key is a file
+        # The key of `disk-lost` is a file. The final read of another partition only shows what this one should have.
+        is_of_partition = key is not None and _has_replicas(history_index, key)
+        others = (ev.DiskLost, ev.FinalRead) if is_of_partition else (ev.DiskLost,)
+        keys = [key, *(event.key for event in self.evidence if not isinstance(event, others))]
         keys += [name for name in details.row if history_index.all(*_COORDINATED, key=name)]
         return [key for key in keys if key is not None]
 

@@ -4,6 +4,7 @@ Example: a coordinator accepts a commit. The remark is "its sender, the member m
 """
 
 from collections.abc import Iterator
+from itertools import takewhile
 
 from fencepost.harness.results.analysis.history_index import (
     CONTEXT,
@@ -15,7 +16,7 @@ from fencepost.harness.results.analysis.history_index import (
     producer_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK
+from fencepost.histories.event import FAIL, OK
 from fencepost.histories.text.durations import rounded_duration, seconds
 
 #: A record is normally committed, and a decided transaction complete, well within these times.
@@ -125,6 +126,23 @@ def append(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]
         yield Remark(CONTRARY, f"{was}; the marker ended the records that were appended {at(last)}", state)
     else:
         yield Remark(CONTEXT, was, state)
+
+
+def missing_marker(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]:
+    """Remark if a marker ends the records of a transaction that had already ended the other way."""
+    if event.marker is None or producer_of(event) is None:
+        return
+    # Another leader may have written the last marker, and a truncation may have removed what came before it.
+    cut = history_index.last(event.index, ev.LogTruncate, ev.LogReset, key=event.key)
+    earlier = history_index.earlier(event.index, ev.LogAppend, key=event.key)
+    own = (one for one in earlier if producer_of(one) == producer_of(event) and (cut is None or cut.index < one.index))
+    records = {record for append in takewhile(lambda one: not one.marker, own) for record in append.records}
+    contrary, verb = (OK, "committed") if event.marker[0] == "ABORT" else (FAIL, "aborted")
+    for ended in (one for one in history_index.earlier(event.index, ev.Txn) if one.type == contrary):
+        if sent := [record for partition, record, _ in ended.sends if partition == event.key and record in records]:
+            words = f"it ended {sent[0]}, whose transaction had {verb} {at(ended)} and got no marker in {event.key}"
+            yield Remark(CONTRARY, words, ended)
+            return
 
 
 def state_changed(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:

@@ -33,7 +33,7 @@ _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
     ev.HighWatermark: (partitions.high_watermark,),
     ev.FollowerStart: (partitions.follower_start, partitions.topic_identity),
     ev.LeaderStart: (partitions.leader_start, partitions.topic_identity),
-    ev.LogAppend: (partitions.log_append, coordinators.append),
+    ev.LogAppend: (partitions.log_append, coordinators.append, coordinators.missing_marker),
     ev.TxnStateWritten: (coordinators.state_changed, coordinators.state_stalled),
     ev.Txn: (coordinators.completion,),
     ev.ProducersExpired: (coordinators.producers_expired,),

@@ -107,6 +107,7 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
     assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]
     if name in SHOWN:
         assert report["verdict"] == "invalid", report["figures"]
+        assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
         assert SHOWN[name] in {violation["rule"] for violation in report["violations"]}
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]

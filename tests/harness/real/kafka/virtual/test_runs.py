@@ -97,6 +97,9 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     report, events = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "TxnAtomicity")
     assert "failover" not in report["violations"][0]["message"]
+    because = report["violations"][0]["because"]
+    assert "got no marker in audit-0" in because[-1]
+    assert all("audit-0" in step for step in because if "leader" in step)
     # With a tenth of Kafka's timeouts, the quorum must not keep electing.
     assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
     debugger = [sys.executable, "-m", "fencepost", "debug"]

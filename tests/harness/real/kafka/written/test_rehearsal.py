@@ -90,6 +90,15 @@ def test_a_rule_that_only_the_simulation_breaks_is_a_gap(kept: str, is_gap: bool
     assert any("which real servers do not show" in str(note) for note in result.notes) == is_gap
 
 
+@pytest.mark.parametrize(("kept", "is_gap"), [("ab", True), ("b", False)])
+def test_an_expected_failure_is_a_gap_only_without_violations(kept: str, is_gap: bool) -> None:
+    history = ClientHistory(expects_failure=True)
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.final(*kept)
+    assert (history.results()["run"].verdict == "unknown") == is_gap
+
+
 def test_a_simulation_without_a_verdict_is_an_objection(tmp_path: Path) -> None:
     write = {"at": "1s", "client": 0, "f": "produce", "topic": "missing", "partition": 0}
     schedule = {"duration": "2s", "faults": [], "workload": [write | {"count": 1, "acks": -1, "idempotent": False}]}
