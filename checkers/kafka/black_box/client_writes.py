@@ -139,7 +139,9 @@ class ClientWrites:
         if isinstance(place, TopicPlace) and self.was_absent(place.topic):
             listed = {id_: one for id_, one in self._listings.get(place, {}).items() if one.index <= read.ended.index}
             writes = _identified(writes, listed)
-            return writes + _makers(writes, read.value, listed[read.value]) if read.value in listed else writes
+            if read.value not in listed:
+                return writes
+            return writes + _makers(writes, read.value, listed[read.value], self.of[place])
         if not isinstance(place, OffsetPlace) or read.ended.index < self._state.lives.of(place.topic)[0].end:
             return writes
         return [
@@ -167,15 +169,29 @@ def _identified(writes: list[Write], listed: Mapping[str, Event]) -> list[Write]
     return old + [one._replace(value=topic_id) if topic_id and one.value is Special.PRESENT else one for one in new]
 
 
-def _makers(writes: list[Write], topic_id: str, listing: Event) -> list[Write]:
-    """Return the creations that can have made a topic whose id no write has. They took effect by its first listing."""
+def _makers(writes: list[Write], topic_id: str, listing: Event, of_run: list[Write]) -> list[Write]:
+    """Return the creations that can have made a topic whose id no write has. They took effect by its first listing.
+
+    of_run: all writes of the topic, also those after the read.
+    """
     if any(write.value == topic_id for write in writes):
         return []
     return [
         Write(topic_id, write.invocation, min(write.answer or listing, listing))
         for write in writes
-        if write.value is Special.PRESENT and write.invocation.index < listing.index
+        if write.invocation.index < listing.index
+        if write.value is Special.PRESENT or _may_have_created_twice(write, of_run)
     ]
+
+
+def _may_have_created_twice(write: Write, of_run: list[Write]) -> bool:
+    """A broker forwards a request again if the response is lost. That succeeds if a deletion has come in between."""
+    return isinstance(write.value, str) and any(
+        other.value is Special.ABSENT
+        and other.invocation.index < (write.answer.index if write.answer else NEVER)
+        and (other.answer is None or other.answer.index > write.invocation.index)
+        for other in of_run
+    )
 
 
 def _committed(write: ev.CommitOffsets | ev.Txn, completion: Event | None) -> Mapping[str, int] | None:

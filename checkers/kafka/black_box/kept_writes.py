@@ -27,8 +27,9 @@ its commit. If a final fetch shows one of the last two, the verdict is UNKNOWN.
 
 *AcknowledgedMetadataWrite.* A read of settings also shows whether the topic exists. A creation without a known id gets
 the first one that is listed, unless a deletion can have come between them. On an existing cluster, topics and
-settings that no client has asked for are not checked. No later creation explains the id of a deleted topic. The verdict
-is UNKNOWN if the last listing has ids, but lacks one that a creation returned.
+settings that no client has asked for are not checked. No later creation explains the id of a deleted topic. A creation
+that overlaps a deletion can have made another id first, because a broker resends it. The verdict is UNKNOWN if the last
+listing has ids, but lacks one that a creation returned.
 
 *AcknowledgedMetadataWrite.* A creation writes each of the topic's settings. An indeterminate override counts as
 acknowledged once a read has returned it. Older histories lack the source of a setting. If one shows a removed value
@@ -36,7 +37,8 @@ there, and nothing tells whether that is the default, the verdict is UNKNOWN.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property
+from functools import cached_property, partial
+from operator import eq
 from types import MappingProxyType
 from typing import Any
 
@@ -378,12 +380,21 @@ class KeptWrites(BaseChecker):
         if not isinstance(place, OffsetPlace):
             self.report(ACKNOWLEDGED, message, read.ended, evidence, key=read.ended.key)
         elif read.is_start:  # after a loss, the committed offset may be beyond the end of the log
-            cause = loss_at(self.state, place.partition, value - 1)
+            losses = (loss_at(self.state, place.partition, offset - 1) for offset in self._current_values(read))
+            cause = next((loss for loss in losses if loss is not NO_CAUSE), NO_CAUSE)
             self.report(READABLE, message, read.ended, evidence, key=place.group, cause=cause)
         else:
             cause = self._loss_behind(invocation, answer, place, read)
             reason = self.report(READABLE, message, read.ended, evidence, key=place.group, cause=cause)
             self._balance.lost(answer.index, reason)
+
+    def _current_values(self, read: Read) -> Iterator[Any]:
+        """Yield the written values that no write had replaced when the read began."""
+        writes = self._writes.before(read)
+        for value in dict.fromkeys(write.value for write in writes):
+            newer = overwriting(writes, partial(eq, value), is_initial=False)
+            if newer is None or newer.answer is None or newer.answer.index > read.began.index:
+                yield value
 
     def _loss_behind(self, invocation: Event, answer: Event, place: OffsetPlace, read: Read) -> Cause:
         """Return the loss that the logs show of a commit, or of its transaction's records."""

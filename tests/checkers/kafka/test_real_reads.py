@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 from real_history import KEY, ClientHistory
 
+from fencepost.checkers.kafka.black_box import kept_writes
+from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -63,6 +65,20 @@ def test_a_consumer_begins_at_the_committed_offset(reports_rebalances: bool, fir
     assert broken(history) == rules
 
 
+@pytest.mark.parametrize(("lost_offset", "rules"), [(8, []), (1, [READABLE]), (9, [READABLE])])
+def test_only_the_loss_of_the_last_committed_record_explains_a_reset(
+    monkeypatch: pytest.MonkeyPatch, lost_offset: int, rules: list[str]
+) -> None:
+    causes = {lost_offset: Cause(LOST_WITH_LOG)}
+    monkeypatch.setattr(kept_writes, "loss_at", lambda _state, _key, offset: causes.get(offset, NO_CAUSE))
+    history = ClientHistory(clients=[1001, 1002])
+    history.commit(2)
+    history.commit(9)
+    history.wait(6)
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "x"]]}}, process=1)
+    assert broken(history) == rules
+
+
 def test_a_consumer_that_only_goes_on_has_fetched_no_offset() -> None:
     history = ClientHistory(clients=[1001, 1002])
     history.poll((0, "a"))
@@ -84,6 +100,22 @@ def test_a_topic_keeps_the_id_of_its_creation(listed: dict[str, str], rules: lis
     history.ask("create-topic", "t", {}, {"topic_id": "new"})
     history.wait(6)
     history.ask("describe-topics", None, {}, {"topics": listed})
+    history.ask("describe-topics", None, {}, {"topics": {"t": "new"}})
+    assert broken(history) == rules
+
+
+@pytest.mark.parametrize(("is_overlapping", "rules"), [(True, []), (False, [ACKNOWLEDGED])])
+def test_only_a_creation_that_overlaps_a_deletion_can_have_two_ids(is_overlapping: bool, rules: list[str]) -> None:
+    history = ClientHistory(properties=OWN_CLUSTER)
+    history.ask("create-topic", "t", {}, {"topic_id": "old"})
+    history.write(INVOKE, "delete-topic", "t", {}, process=1)
+    if not is_overlapping:
+        history.write(OK, "delete-topic", "t", {}, process=1)
+    history.write(INVOKE, "create-topic", "t", {}, process=2)
+    history.ask("describe-topics", None, {}, {"topics": {"t": "between"}})
+    if is_overlapping:
+        history.write(OK, "delete-topic", "t", {}, process=1)
+    history.write(OK, "create-topic", "t", {"topic_id": "new"}, process=2)
     history.ask("describe-topics", None, {}, {"topics": {"t": "new"}})
     assert broken(history) == rules
 
