@@ -34,7 +34,7 @@ _SMALL_CLUSTER = {
     "auto.create.topics.enable": "false",
 }
 #: In real time, a run cannot wait for Kafka's own timeouts.
-_QUICK_FAILOVER = {
+QUICK_FAILOVER = {
     "controller.quorum.election.timeout.ms": "500",
     "controller.quorum.fetch.timeout.ms": "1000",
     "controller.quorum.election.backoff.max.ms": "300",
@@ -96,7 +96,7 @@ def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) ->
     }
     return {
         **_SMALL_CLUSTER,
-        **(_QUICK_FAILOVER if is_quick else {}),
+        **(QUICK_FAILOVER if is_quick else {}),
         "default.replication.factor": replicas,
         "offsets.topic.replication.factor": replicas,
         "transaction.state.log.replication.factor": replicas,

@@ -96,6 +96,9 @@ class RealTarget(Protocol):
 class ExactTarget(RealTarget, Protocol):
     """A target in virtual time. Its spec decides all that happens."""
 
+    def choose_cluster(self, seed: int) -> None:
+        """Let the seed choose what the user has left open. It is called first, and not for a repetition."""
+
     def duration_of(self, seed: int, duration_us: int) -> int:
         """Return the length of a seed's fault period, if the request has this one."""
 
@@ -222,6 +225,8 @@ def real_run(
     Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
     left: list[str] = []
+    if isinstance(target, ExactTarget):
+        target.choose_cluster(request.seed)
     # A worker of a campaign leaves signals to its parent, unless it has real processes to clean up.
     is_worker = request.is_one_of_many and isinstance(target, ExactTarget)
     with (

@@ -11,7 +11,7 @@ settings at random. The user's settings must be tested as they are, risks includ
 correct cluster fail.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -161,10 +161,17 @@ def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
             faults += _clock_leap(spec, at_us, min(_LEAPS_US))
     if Feature.LATE_REQUESTS in features:
         faults += generate_late_requests(Stream(spec.seed, "late requests"), _until_quiet(spec, timing))
-    for feature, episodes in _EPISODES.items():
-        if feature in features:
-            faults += generate_episodes(Stream(spec.seed, feature.name), _until_quiet(spec, timing), episodes)
-    return faults
+    return faults + episodes_of_features(features, spec.seed, _until_quiet(spec, timing))
+
+
+def episodes_of_features(features: Collection[Feature], seed: int, timing: FaultTiming) -> list[Fault]:
+    """Return the faults of those features that are episodes, such as nodes that return in another order."""
+    return [
+        fault
+        for feature, episodes in _EPISODES.items()
+        if feature in features
+        for fault in generate_episodes(Stream(seed, feature.name), timing, episodes)
+    ]
 
 
 def _until_quiet(spec: RunSpec, timing: FaultTiming) -> FaultTiming:

@@ -1,7 +1,8 @@
 """`fencepost real kafka --virtual-time`: turns the options into a setup, and into what is asked of its runs.
 
 The setup has one of three sources. A stored run in virtual time has its own. A schedule gives the cluster, the timeouts
-and the workload that `fencepost run` would simulate. Without one, the timeouts are Kafka's own.
+and the workload that `fencepost run` would simulate. Without one, each seed chooses the features and settings of its
+cluster, unless the user describes it.
 """
 
 import os
@@ -98,7 +99,9 @@ def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -
     """Plan a run from the options. `stored` has the settings that they do not give."""
     mode, shape, given = described_cluster(options)
     class_path = _class_path(options, mode)
-    own, topics, producer, consumer = _settings(given)
+    own, topics, producer, consumer = settings = _settings(given)
+    counts = (options.brokers, options.controllers, options.zookeepers, options.combined)
+    is_described = options.has_own_cluster or any((*counts, *settings))
     is_configured = bool(producer) or (stored is not None and stored.as_configured)
     workload = _workload(options, producer)
     if stored is not None:
@@ -128,6 +131,7 @@ def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -
     request = request_of(options, options.fault, has_points=True)
     earlier = None if stored is None else stored.selection
     setup = replace(setup, selection=request.selection if request.faults is None else earlier)
+    setup = replace(setup, draws_cluster=request.faults is None and not is_described)
     if mode == "kraft" and any(has_trait(kind, Trait.CHANGES_VOTERS) for kind in _kinds(request)):
         setup = replace(setup, servers={DYNAMIC_QUORUM: "true", **servers})
     return setup, class_path, request
@@ -141,16 +145,20 @@ def _kinds(request: RunRequest) -> Sequence[str]:
 def _of_stored_run(options: RealKafkaOptions, stored: VirtualSetup) -> Planned:
     """The run's own options were added to the typed ones. Its setup has what a schedule had given beside them."""
     shape, has_files = stored.shape, options.has_own_cluster
+    mode = options.mode or stored.mode
     options = replace(
         options,
-        mode=options.mode or stored.mode,
+        mode=mode,
         brokers=options.brokers or (None if has_files else shape.brokers),
+        controllers=options.controllers or (None if has_files or mode == "zk" else shape.controllers),
+        zookeepers=options.zookeepers or (None if has_files or mode != "zk" else shape.zookeepers),
         kafka_version=options.kafka_version or (None if _is_local(options) else stored.release),
     )
     if stored.workload == WRITTEN:
         refuse(("workload_kind", "rate", "topic_config", "clients"), "cannot be used with a written workload")
     setup, class_path, request = _of_options(options, stored)
     setup = replace(setup, zookeeper={**stored.zookeeper, **setup.zookeeper}, features=stored.features)
+    setup = replace(setup, seed_features=stored.seed_features)
     if stored.workload == WRITTEN:
         setup = replace(setup, workload=WRITTEN, operations=stored.operations, expects_failure=stored.expects_failure)
         setup = replace(setup, shape=replace(setup.shape, clients=shape.clients), followed=stored.followed)

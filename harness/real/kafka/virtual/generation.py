@@ -11,11 +11,12 @@ from fencepost.harness.simulation.schedules.virtual_obstacles import (
     unsupported_in,
 )
 from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
+from fencepost.harness.simulation.spec.features import Feature, kinds_of_features, stressed_by
 from fencepost.harness.simulation.spec.operations.kinds import KRAFT_ONLY
 from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.contention import Contention
-from fencepost.harness.simulation.workload.generation import fault_timing_of
+from fencepost.harness.simulation.workload.generation import episodes_of_features, fault_timing_of
 from fencepost.harness.simulation.workload.themes import opening_of
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.workload import Op
@@ -27,6 +28,7 @@ from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, without_excluded
 from fencepost.nemesis.generators.themes.opening import Opening
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.outages import faults_after
 
 #: The servers are ready at time 0, so the topics exist soon afterwards.
@@ -67,8 +69,15 @@ def generated(setup: VirtualSetup, seed: int, duration_us: int, selection: str) 
     rest = replace(rest, length_percent=100 * (duration_us - rest.begin_us) // DURATION_US)
     named = named_kinds(selection)
     left_out = [f"-{kind}" for kind in (*unsupported_in(mode), *_ONLY_IF_NAMED) if kind not in named]
+    features = [Feature[name] for name in setup.seed_features] if selection == ALL else []
     added = [LogDirectoryFailure.name] if selection == ALL and config.kafka.log_directories > 1 else []
+    added += [kind for kind in kinds_of_features(mode, features) if kind not in (*added, *unsupported_in(mode))]
+    rest = replace(rest, stressed=stressed_by(features))
     faults = generate_schedule(streams, rest, ",".join((selection, *added, *left_out)), seed)
+    episodes = episodes_of_features(features, seed, rest)
+    faults += without_excluded(episodes, ",".join((selection, *left_out)))
+    if Feature.VOTER_CHANGES in features:  # a server that stays down can become one of the last two voters
+        faults = without_dangling(fault for fault in faults if not fault.remains)
     if theme is not None:
         faults = [*theme.faults, *faults_after(faults, theme.now_us - 1, named)]
     faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(possible_faults(faults, mode))])

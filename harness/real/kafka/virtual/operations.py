@@ -10,10 +10,13 @@ from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
 from fencepost.harness.real.kafka.virtual.generation import WARM_UP_US, generated
 from fencepost.harness.real.kafka.virtual.setup import TRANSACTIONS, WRITTEN, VirtualSetup
 from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.simulation.spec.features import Feature
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
+from fencepost.harness.simulation.workload.groups import with_regex
 from fencepost.histories.header import Header
 from fencepost.histories.transaction_steps import Pause
 from fencepost.histories.workload import Op
+from fencepost.model.kernel.randomness import Stream
 
 _CODECS = ("none", "gzip", "lz4", "snappy", "zstd")
 #: A generated episode may keep a consumer or its group from working for at most this part of the fault period.
@@ -29,6 +32,8 @@ def operations_of(setup: VirtualSetup, spec: RealRunSpec) -> list[Op]:
     planned = (one for of_client in _plan(setup, spec).operations() for one in of_client if one.f != BARRIER)
     longest_us = int(spec.duration_us * _LONGEST_EPISODE)
     operations = [_without_long_episodes(one, longest_us, setup.config.client.session_timeout_us) for one in planned]
+    if Feature.REGEX_SUBSCRIPTIONS.name in setup.seed_features and setup.config.client.uses_consumer_protocol:
+        operations = with_regex(operations, Stream(spec.seed, "regex"), may_have_several=True)
     if setup.selection is None:
         return operations
     # They follow from the seed's own faults, so they stay the same while shrinking removes some of those.

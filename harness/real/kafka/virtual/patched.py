@@ -127,6 +127,11 @@ class PatchedTarget(MeasuredTarget):
         usual = code.baseline
         self._baseline = MeasuredTarget(virtual, setup, usual, removed, is_baseline=True) if usual else None
 
+    def choose_cluster(self, seed: int) -> None:
+        super().choose_cluster(seed)
+        if self._baseline is not None:
+            self._baseline.choose_cluster(seed)
+
     def header(self, cluster: VirtualCluster) -> Header:
         header = super().header(cluster).updated(Header(kafka_code=self.kafka_code.to_data()))
         return header.updated(coverage_header(self.kafka_code, (), self.last.hits, None))

@@ -9,6 +9,7 @@ from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.real.kafka.servers import generator_config, settings_for
 from fencepost.harness.real.kafka.virtual.following import Followed
 from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS
+from fencepost.harness.simulation.spec.features import Feature
 from fencepost.harness.simulation.spec.shape_checks import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -19,7 +20,7 @@ from fencepost.model.configuration.releases import ELR_FEATURE, named_release
 from fencepost.model.configuration.shape import Shape
 
 #: Version 1 lacks these fields.
-VERSION, _ADDED = 2, ("followed", "selection")
+VERSION, _ADDED = 2, ("followed", "selection", "seed_features", "draws_cluster")
 #: The values of `VirtualSetup.workload`.
 PLAIN, TRANSACTIONS, WRITTEN = "plain", "transactions", "written"
 _OF_SHAPE = ("controllers", "brokers", "zookeepers", "clients", "combined")
@@ -40,6 +41,8 @@ class VirtualSetup:
     expects_failure: the schedule is that of a known bug or of a simulated failure.
     followed: that failure, if the run follows its simulation.
     selection: the value of --faults, if the seed generates the faults. They come with operations of their own.
+    seed_features: the names of the features that the seed has chosen. They add faults and operations.
+    draws_cluster: the user has not described the cluster, and the seed has yet to choose its features.
     """
 
     mode: Mode
@@ -59,6 +62,8 @@ class VirtualSetup:
     expects_failure: bool = False
     followed: Followed | None = None
     selection: str | None = None
+    seed_features: Sequence[str] = ()
+    draws_cluster: bool = False
 
     @cached_property
     def config(self) -> EffectiveConfig:
@@ -93,7 +98,7 @@ class VirtualSetup:
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `virtual_time` of `spec.json`."""
-        data = {one.name: getattr(self, one.name) for one in fields(self)}
+        data = {one.name: getattr(self, one.name) for one in fields(self) if one.name != "draws_cluster"}
         data["shape"] = {name: getattr(self.shape, name) for name in _OF_SHAPE}
         data["operations"] = [operation.to_data() for operation in self.operations or ()]
         data["followed"] = self.followed and self.followed.to_data()
@@ -107,7 +112,8 @@ class VirtualSetup:
                 raise InputError(f"{where}: a newer version of Fencepost has stored this run; upgrade Fencepost")
             followed = Followed.from_data(data["followed"]) if data.get("followed") else None
             given = {one.name: data[one.name] for one in fields(cls) if one.name not in _ADDED}
-            read = cls(**given, followed=followed, selection=data.get("selection"))
+            features = [Feature[name].name for name in data.get("seed_features", ())]
+            read = cls(**given, followed=followed, selection=data.get("selection"), seed_features=features)
             if read.workload not in (PLAIN, TRANSACTIONS, WRITTEN):
                 raise ValueError(f"its workload is {read.workload!r}")
             shape = Shape(**data["shape"])

@@ -15,6 +15,7 @@ from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.real.kafka.virtual.clients import VirtualClients
 from fencepost.harness.real.kafka.virtual.cluster import VirtualCluster
+from fencepost.harness.real.kafka.virtual.features import with_features
 from fencepost.harness.real.kafka.virtual.generation import THEME_DURATION_US, generated
 from fencepost.harness.real.kafka.virtual.jvms import NO_AGENT, borrowed_jvm, with_programs
 from fencepost.harness.real.kafka.virtual.operations import operations_of, workload_header
@@ -62,14 +63,22 @@ class VirtualTarget:
     ) -> None:
         self.mode: HistoryMode = virtual.mode
         self.kinds_mode = virtual.mode
-        self.nodes = f"{shape_words(virtual.mode, virtual.shape)}, {count(virtual.shape.clients, 'client')}"
         self.setup = setup
-        self.recovery_us = virtual.recovery_us
-        self._virtual, self._has_evidence = virtual, has_evidence
+        self._take(virtual)
+        self._has_evidence = has_evidence
         self._fits_themes = fits_themes
         self._class_path = with_programs(class_path)
         self._operations: list[Op] = []
         self._workload = Header()
+
+    def _take(self, virtual: VirtualSetup) -> None:
+        self.nodes = f"{shape_words(virtual.mode, virtual.shape)}, {count(virtual.shape.clients, 'client')}"
+        self.recovery_us = virtual.recovery_us
+        self._virtual = virtual
+
+    def choose_cluster(self, seed: int) -> None:
+        if self._virtual.draws_cluster:
+            self._take(with_features(self._virtual, seed))
 
     @property
     def code(self) -> str:

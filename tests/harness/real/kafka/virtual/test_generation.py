@@ -1,8 +1,11 @@
 """What the simulation's generators give a seed in virtual time. No server starts."""
 
+from dataclasses import replace
+
 import pytest
 
 from fencepost.harness.real.kafka.servers import settings_for
+from fencepost.harness.real.kafka.virtual.features import with_features
 from fencepost.harness.real.kafka.virtual.generation import DURATION_US, THEME_DURATION_US, generated
 from fencepost.harness.real.kafka.virtual.setup import TRANSACTIONS, VirtualSetup
 from fencepost.harness.simulation.schedules.virtual_obstacles import fault_obstacles, operation_obstacles
@@ -39,3 +42,27 @@ def test_a_theme_is_left_out_as_a_whole_and_only_named_kinds_are_generated() -> 
     assert generated(setup_in("zk"), Theme.BROKER.value, THEME_DURATION_US, "all").theme is None  # it ends a session
     faults, opening, _ = generated(setup_in("kraft"), Theme.LEADER.value, THEME_DURATION_US, "kill,hold")
     assert (opening, {fault.kind for fault in faults}) == (None, {"kill", "hold"})
+
+
+def test_seeds_choose_features_with_their_faults() -> None:
+    setups = {seed: with_features(replace(setup_in("kraft"), release="4.4.0"), seed) for seed in range(1, 16)}
+    kinds = {
+        seed: {one.kind for one in generated(setup, seed, DURATION_US, "all").faults} for seed, setup in setups.items()
+    }
+    changing = [seed for seed in setups if kinds[seed] & {"add-controller", "remove-controller"}]
+    failing = [seed for seed in setups if "log-directory-failure" in kinds[seed]]
+    assert {setups[seed].config.kafka.quorum_dynamic for seed in changing} == {True}
+    assert {setups[seed].config.kafka.log_directories for seed in failing} == {2}
+    assert {setup.consumer.get("group.protocol") for setup in setups.values()} == {"consumer", None}
+    without_theme = set().union(*(kinds[seed] for seed in (1, 2, 3, 4, 6, 7, 8, 13, 15)))
+    assert not {"hold", "hold-message", "wiped-disk"} & without_theme
+
+
+def test_a_seed_of_an_older_release_has_no_feature_that_it_lacks() -> None:
+    assert not any("group.protocol" in with_features(setup_in("kraft"), seed).consumer for seed in range(1, 16))
+
+
+def test_the_features_of_a_seed_are_stored() -> None:
+    setup = with_features(replace(setup_in("kraft"), operations=[], draws_cluster=True), 6)
+    assert setup.seed_features
+    assert VirtualSetup.from_data(setup.to_data(), "spec.json") == setup

@@ -27,6 +27,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 public final class Client {
     /** The exit code after an operation that asks for a crash. Fencepost starts the process again at once. */
     private static final int CRASHED = 99;
+    private static final int CONTROLLER_PATIENCE_MS = 6_000;
     /** A workload names an assignor by its protocol. */
     private static final Map<String, String> ASSIGNORS = Map.of(
         "range", RangeAssignor.class.getName(), "roundrobin", RoundRobinAssignor.class.getName(),
@@ -84,6 +85,10 @@ public final class Client {
         List<String> addresses = Operation.items(settings.get("controllers")).stream().map(JsonNode::asText).toList();
         Map<String, Object> configuration = configuration("admin", Map.of("retries", 0, "bootstrap.controllers", String.join(",", addresses)));
         configuration.remove("bootstrap.servers");
+        // It can wait for a former leader until its timeout, and the operators' other requests wait for it.
+        for (String timeout : List.of("default.api.timeout.ms", "request.timeout.ms")) {
+            configuration.computeIfPresent(timeout, (name, own) -> Math.min(Integer.parseInt(own.toString()), CONTROLLER_PATIENCE_MS));
+        }
         return Admin.create(configuration);
     }
 
