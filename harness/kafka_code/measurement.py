@@ -53,7 +53,7 @@ class Measurement:
 def measured_classes(changes: Iterable[Change], is_removed: bool) -> tuple[str, ...]:
     """Return the classes that need probes: in the patch, or for removed code in the baseline."""
     own = (one for one in changes if one.is_removed == is_removed)
-    return tuple(dict.fromkeys(name for one in own for name in (one.place.class_name, *dict(one.readers))))
+    return tuple(dict.fromkeys(name for one in own for name in (one.place.class_name, *dict(one.elsewhere))))
 
 
 def coverage_header(code: KafkaCode, changes: Iterable[Change], own: Hits, usual: Hits | None) -> Header:

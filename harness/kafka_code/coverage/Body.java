@@ -22,7 +22,8 @@ final class Body {
     final MethodNode method;
     final List<AbstractInsnNode> code = new ArrayList<>();
     final List<Integer> lines = new ArrayList<>();
-    final List<String> texts = new ArrayList<>();
+    /** The text of each instruction, without and with the handlers around it. */
+    final List<String> operations = new ArrayList<>(), texts = new ArrayList<>();
     /** By the instruction that creates each. */
     final Map<Integer, Body> lambdas = new TreeMap<>();
     private final Map<AbstractInsnNode, Integer> positions = new HashMap<>();
@@ -47,11 +48,23 @@ final class Body {
             code.add(node);
             lines.add(line);
         }
-        for (int at = 0; at < size(); at++) texts.add(text(at) + handlers(at));
+        for (int at = 0; at < size(); at++) {
+            operations.add(text(at));
+            texts.add(operations.get(at) + handlers(at));
+        }
     }
 
     static boolean isLambda(MethodNode method) {
         return (method.access & ACC_SYNTHETIC) != 0 && (method.name.startsWith("lambda$") || method.name.startsWith("$anonfun$"));
+    }
+
+    /** Returns the method's name in the source. For a lambda, it is that of the method around it. */
+    String sourceName() {
+        return enclosing == null || Scala.hasCompiled(type) ? sourceName(type, method.name) : enclosing.sourceName();
+    }
+
+    static String sourceName(ClassNode type, String method) {
+        return Scala.hasCompiled(type) ? Scala.sourceName(method) : method;
     }
 
     boolean isInitialiser() {
@@ -163,9 +176,10 @@ final class Body {
             // Scala's compiler calls a lambda directly from its adapter, and where it has inlined the lambda's caller.
             MethodNode callee = call.owner.equals(type.name) ? Build.method(type, call.name, call.desc) : null;
             if (callee != null && isLambda(callee)) return addLambda(at, callee);
+            String name = callee != null && Scala.hasCompiled(type) ? Scala.withoutNumber(call.name) : call.name;
             // Compilers differ in the class on which they call a method of Object.
             boolean isVirtual = node.getOpcode() == INVOKEVIRTUAL || node.getOpcode() == INVOKEINTERFACE;
-            return (isVirtual && OF_OBJECT.contains(call.name + call.desc) ? "" : opcode + call.owner) + "." + call.name + call.desc;
+            return (isVirtual && OF_OBJECT.contains(call.name + call.desc) ? "" : opcode + call.owner) + "." + name + call.desc;
         }
         if (node instanceof InvokeDynamicInsnNode site) {
             List<String> arguments = Stream.of(site.bsmArgs).map(one -> argument(at, one)).toList();

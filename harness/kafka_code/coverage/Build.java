@@ -20,6 +20,7 @@ final class Build {
     private final Map<String, String> contents = new HashMap<>();
     private final Map<String, Optional<ClassNode>> types = new HashMap<>();
     private final Map<ClassNode, Probes> probes = new HashMap<>();
+    private final Map<ClassNode, InlinedCopies> inlinedCopies = new HashMap<>();
 
     /** Takes a class path without wildcards. */
     Build(String classPath) throws IOException {
@@ -75,6 +76,16 @@ final class Build {
 
     Probes probes(ClassNode type) {
         return probes.computeIfAbsent(type, Probes::new);
+    }
+
+    InlinedCopies inlinedCopies(ClassNode type) {
+        return inlinedCopies.computeIfAbsent(type, unused -> new InlinedCopies(this, type));
+    }
+
+    boolean inherits(String name, String ancestor) {
+        ClassNode type = type(name);
+        return type != null && (name.equals(ancestor) || inherits(type.superName, ancestor)
+            || type.interfaces.stream().anyMatch(one -> inherits(one, ancestor)));
     }
 
     /** Returns null if the class does not declare the method. */

@@ -6,6 +6,7 @@ import fencepost.coverage.Alignment.Side;
 import java.io.*;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
+import java.util.function.BiPredicate;
 import java.util.regex.Pattern;
 import java.util.stream.*;
 import org.objectweb.asm.tree.*;
@@ -21,8 +22,13 @@ import org.objectweb.asm.tree.*;
 public final class Comparison {
     /** `isForMessage`: it is a lambda of a statement that only logs or throws. `checks` must run in any case. */
     private record Change(String method, Side side, Statements statements, boolean isForMessage, BitSet checks) {
-        Change(String method, Side side, boolean isForMessage) {
-            this(method, side, new Statements(side.body, side.variables), isForMessage, new BitSet());
+        Change(Side side, boolean isForMessage) {
+            this(side.body.sourceName(), side, new Statements(side.body, side.variables), isForMessage, new BitSet());
+        }
+
+        void requireEntry() {
+            side.changed.set(0);
+            checks.set(0);
         }
 
         boolean onlyLogsOrThrows(int at) {
@@ -37,6 +43,9 @@ public final class Comparison {
 
     private static final Pattern SYNC = Pattern.compile(".*(Channel|MappedByteBuffer)\\.force|java/io/FileDescriptor\\.sync"
         + "|.*/Utils\\.(flush\\w+|atomicMoveWithFallback)|.*/(FileRecords|LogSegment|LocalLog|UnifiedLog)\\.flush\\w*");
+
+    /** A new method is a removed one under another name if they have the same signature, and are more similar than this. */
+    private static final double RENAMED_SIMILARITY = 0.8;
 
     private final List<Change> added = new ArrayList<>(), removed = new ArrayList<>();
 
@@ -62,43 +71,61 @@ public final class Comparison {
     }
 
     private void compare(List<Body> own, List<Body> others) {
-        List<Body> unpaired = new ArrayList<>(), left = new ArrayList<>(others);
-        for (Body body : own) {
-            Body same = others.stream().filter(one -> one.method == Build.method(one.type, body.method.name, body.method.desc)).findAny().orElse(null);
-            if (left.remove(same)) compare(body.method.name, body, same, false, false);
-            else unpaired.add(body);
+        List<Body> unpaired = new ArrayList<>(own), left = new ArrayList<>(others);
+        BiPredicate<Body, Body> sameName = (body, other) -> body.sourceName().equals(other.sourceName());
+        BiPredicate<Body, Body> sameSignature = (body, other) -> body.method.desc.equals(other.method.desc);
+        compareMostSimilar(unpaired, left, sameName.and(sameSignature));
+        compareMostSimilar(unpaired, left, sameName); // It has got other parameters.
+        compareMostSimilar(unpaired, left, sameSignature.and((body, other) -> similarity(body, other) > RENAMED_SIMILARITY));
+        unpaired.forEach(body -> compare(body, null, false, false));
+        left.forEach(body -> compare(null, body, false, false));
+    }
+
+    /** Takes the pairs that fit out of both lists, and compares them. */
+    private void compareMostSimilar(List<Body> own, List<Body> others, BiPredicate<Body, Body> fits) {
+        record Pair(Body body, Body other, double similarity) { }
+        List<Pair> pairs = own.stream()
+            .flatMap(body -> others.stream().filter(other -> fits.test(body, other)).map(other -> new Pair(body, other, similarity(body, other))))
+            .sorted(Comparator.comparingDouble(pair -> -pair.similarity)).toList();
+        for (Pair pair : pairs) {
+            if (!own.contains(pair.body) || !others.remove(pair.other)) continue;
+            own.remove(pair.body);
+            compare(pair.body, pair.other, false, false);
         }
-        for (Body body : unpaired) { // It may have got other parameters.
-            Body namesake = left.stream().filter(one -> one.method.name.equals(body.method.name)).findFirst().orElse(null);
-            left.remove(namesake);
-            compare(body.method.name, body, namesake, false, false);
-        }
-        left.forEach(body -> compare(body.method.name, null, body, false, false));
+    }
+
+    /** Returns the share of the longer method's instructions that the other has too, in any order. */
+    private static double similarity(Body body, Body other) {
+        List<String> left = new LinkedList<>(other.texts);
+        body.texts.forEach(left::remove);
+        return (other.size() - left.size()) / (double) Math.max(body.size(), other.size());
     }
 
     /** Either body can be null. */
-    private void compare(String method, Body body, Body otherBody, boolean isForMessage, boolean wasForMessage) {
+    private void compare(Body body, Body otherBody, boolean isForMessage, boolean wasForMessage) {
         boolean hasBoth = body != null && otherBody != null;
-        if (hasBoth && body.method.desc.equals(otherBody.method.desc) && body.exactText().equals(otherBody.exactText())) return;
+        boolean isRenamed = hasBoth && !Body.isLambda(body.method) && !body.sourceName().equals(otherBody.sourceName());
+        if (hasBoth && !isRenamed && body.method.desc.equals(otherBody.method.desc) && body.exactText().equals(otherBody.exactText())) return;
         Side own = body == null ? null : new Side(body), other = otherBody == null ? null : new Side(otherBody);
         if (hasBoth) Alignment.align(own, other);
-        Change now = own == null ? null : new Change(method, own, isForMessage);
-        Change before = other == null ? null : new Change(method, other, wasForMessage);
+        Change now = own == null ? null : new Change(own, isForMessage);
+        Change before = other == null ? null : new Change(other, wasForMessage);
         if (hasBoth) requireGuards(now, before);
+        if (isRenamed) List.of(now, before).forEach(Change::requireEntry); // It may override another method than before.
         if (own != null) {
             // An overload that is new, or has another signature, takes calls that went elsewhere.
             if (hasBoth && !body.method.desc.equals(otherBody.method.desc)) own.changed.set(0);
             added.add(now);
             body.lambdas.forEach((at, lambda) -> {
                 int partner = own.partners[at];
-                compare(method, lambda, partner < 0 ? null : otherBody.lambdas.get(partner),
+                compare(lambda, partner < 0 ? null : otherBody.lambdas.get(partner),
                     now.createsForMessage(at), partner >= 0 && before.createsForMessage(partner));
             });
         }
         if (other != null) {
             removed.add(before);
             otherBody.lambdas.forEach((at, lambda) -> {
-                if (other.partners[at] < 0) compare(method, null, lambda, false, before.createsForMessage(at));
+                if (other.partners[at] < 0) compare(null, lambda, false, before.createsForMessage(at));
             });
         }
     }
@@ -122,8 +149,10 @@ public final class Comparison {
         for (Change change : removed)
             for (int at : throwsIn(change))
                 if (!takeMoved(change, at, newThrows)) change.checks.set(at);
-        added.forEach(change -> print(out, "patch", change));
-        removed.forEach(change -> print(out, "baseline", change));
+        Set<String> rows = new LinkedHashSet<>(); // Each inlined copy of a method leads to the same lambdas.
+        added.forEach(change -> addRows(rows, "patch", change));
+        removed.forEach(change -> addRows(rows, "baseline", change));
+        rows.forEach(out::println);
     }
 
     /** A check has moved if its condition has left too, and the same check is new in a method that takes its place. */
@@ -148,7 +177,7 @@ public final class Comparison {
 
     private static Set<String> changedCallers(List<Change> changes, String method) {
         return changes.stream().filter(one -> one.side.changed.stream().anyMatch(at -> one.side.body.code.get(at) instanceof MethodInsnNode call
-            && call.owner.equals(one.side.body.type.name) && call.name.equals(method))).map(Change::method).collect(Collectors.toCollection(HashSet::new));
+            && call.owner.equals(one.side.body.type.name) && Body.sourceName(one.side.body.type, call.name).equals(method))).map(Change::method).collect(Collectors.toCollection(HashSet::new));
     }
 
     private static List<Integer> throwsIn(Change change) {
@@ -156,10 +185,11 @@ public final class Comparison {
         return side.changed.stream().filter(at -> side.partners[at] < 0 && side.body.code.get(at).getOpcode() == ATHROW).boxed().toList();
     }
 
-    private static void print(PrintWriter out, String build, Change change) {
+    private static void addRows(Set<String> rows, String build, Change change) {
         Body body = change.side.body;
         if (change.side.changed.isEmpty()) return;
         var generated = new Generated(body);
+        InlinedCopies copies = body.build.inlinedCopies(body.type);
         Map<AbstractInsnNode, BitSet> probes = body.build.probes(body.type).of(body.method);
         Map<Integer, List<BitSet>> parts = new TreeMap<>();
         Map<String, Integer> fields = new TreeMap<>();
@@ -172,7 +202,7 @@ public final class Comparison {
             if (at < 0 || (at < changed && change.onlyLogsOrThrows(at))) continue;
             if (body.isInitialiser())
                 Readers.fieldsSetBy(body, change.statements, at).forEach(field -> fields.putIfAbsent(field, body.lines.get(changed)));
-            BitSet any = new BitSet();
+            BitSet any = copies.probesOf(body, at);
             generated.copiesOf(body.code.get(at)).forEach(copy -> any.or(probes.get(copy)));
             if (ofLine.stream().anyMatch(part -> implies(part, any))) continue;
             ofLine.removeIf(part -> implies(any, part));
@@ -181,14 +211,14 @@ public final class Comparison {
         String method = String.join("\t", build, body.type.name, change.method, body.method.name);
         parts.forEach((line, ofLine) -> {
             String place = method + "\t" + line;
-            if (ofLine.isEmpty()) out.println(place + "\t-");
-            for (BitSet part : ofLine) out.println(place + "\t" + part.stream().mapToObj(String::valueOf).collect(Collectors.joining(" ")));
+            if (ofLine.isEmpty()) rows.add(place + "\t-");
+            for (BitSet part : ofLine) rows.add(place + "\t" + part.stream().mapToObj(copies::nameOf).collect(Collectors.joining(" ")));
         });
         change.side.changed.stream().filter(at -> concernsSync(body, at)).map(body.lines::get).distinct()
-            .forEach(line -> out.println(method + "\t" + line + "\tsync"));
+            .forEach(line -> rows.add(method + "\t" + line + "\tsync"));
         fields.forEach((field, line) -> {
             Set<String> reads = Readers.probesOf(body.build, body.type, field);
-            if (!reads.isEmpty()) out.println(String.join("\t", method, line.toString(), String.join(" ", reads), field));
+            if (!reads.isEmpty()) rows.add(String.join("\t", method, line.toString(), String.join(" ", reads), field));
         });
     }
 

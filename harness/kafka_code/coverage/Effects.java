@@ -21,7 +21,10 @@ final class Effects {
     private static final Pattern HARMLESS = Pattern.compile(String.join("|",
         ".*\\.(toString|hashCode|equals|getClass|compareTo)",
         "\\[.*\\.clone",
-        "org/slf4j/Logger\\..*",
+        "com/typesafe/scalalogging/Logger\\.underlying",
+        "scala/(runtime/BoxesRunTime\\..*|Tuple\\d+\\._\\d.*)",
+        "scala/(Option|Some|collection/((im)?mutable/)?\\w*(Buffer|Iterable(Once)?Ops|Iterable|List|Map|Seq|Set))"
+            + "\\.(contains|getOrElse|isDefined|isEmpty|keySet|keys|length|map|mkString|nonEmpty|size|values)",
         "java/lang/(Boolean|Byte|Character|Double|Enum|Float|Integer|Long|Math|Number|Short)\\..*",
         "java/lang/String\\.(?!getChars).*",
         "java/lang/(Class\\.get(Simple)?Name|System\\.(currentTimeMillis|nanoTime|lineSeparator))",
@@ -42,6 +45,10 @@ final class Effects {
         "java/util/(Iterator\\.next|stream/\\w*Stream\\..*)",
         "(java/lang/(Object|Record)|" + THROWABLE + ")\\.<init>"));
     private static final Pattern CHECKING = Pattern.compile("java/util/(Objects\\.(requireNonNull|check\\w+)|Optional\\w*\\.(orElseThrow|get\\w*))");
+
+    /** The methods of the trait that Kafka's Scala classes log with, as NAME(PARAMETERS)RESULT. */
+    private static final Pattern OF_LOGGING = Pattern.compile("(trace|debug|info|warn|error|fatal)\\((Lscala/Function0;)+\\)V"
+        + "|(is(Trace|Debug)Enabled|logger|msgWithLogIdent)\\(.*");
 
     /** A method, with whether each of its arguments is the caller's own. */
     private record Call(MethodNode method, List<Boolean> own) { }
@@ -67,12 +74,26 @@ final class Effects {
         return body.code.get(at) instanceof MethodInsnNode call && call.getOpcode() != INVOKESTATIC && operands(body, at, first, last).get(0);
     }
 
+    /** Returns whether an instruction calls a logger. */
+    boolean isOfLogger(AbstractInsnNode node) {
+        return node instanceof MethodInsnNode && isOfLogger(target(node));
+    }
+
+    private boolean isOfLogger(Handle target) {
+        return target.getOwner().equals("org/slf4j/Logger")
+            || (OF_LOGGING.matcher(target.getName() + target.getDesc()).matches() && build.inherits(target.getOwner(), "kafka/utils/Logging"));
+    }
+
+    private boolean isHarmless(Handle target) {
+        return isOfLogger(target) || isListed(HARMLESS, target.getOwner(), target);
+    }
+
     /** Returns whether an instruction can reach a `throw`, or one of the JDK's checks. */
     boolean mayThrow(AbstractInsnNode node) {
         Handle target = target(node);
         if (target == null) return node.getOpcode() == ATHROW;
         Callee callee = callee(target);
-        if (callee.method == null || isListed(HARMLESS, target.getOwner(), target)) return isListed(CHECKING, callee.owner, target);
+        if (callee.method == null || isHarmless(target)) return isListed(CHECKING, callee.owner, target);
         if (throwing.putIfAbsent(callee.method, true) == null) // Recursion counts.
             throwing.put(callee.method, Arrays.stream(callee.method.instructions.toArray()).anyMatch(this::mayThrow));
         return throwing.get(callee.method);
@@ -97,10 +118,10 @@ final class Effects {
         int receivers = target.getTag() == H_INVOKESTATIC ? 0 : 1;
         while (arguments.size() < receivers + types.length) arguments.add(false); // Whoever calls a lambda gives the rest.
         Callee callee = callee(target);
-        boolean isHarmless = isListed(HARMLESS, target.getOwner(), target);
+        boolean isHarmless = isHarmless(target);
         if (!isHarmless && callee.method != null) return ofBody(callee, arguments);
         for (int index = 0; index < types.length; index++) // It may call a function, which was examined only if it was created here.
-            if (types[index].getDescriptor().matches("Ljava/(util/function/.*|lang/Runnable;)") && !arguments.get(receivers + index)) return true;
+            if (types[index].getDescriptor().matches("Ljava/(util/function/.*|lang/Runnable;)|Lscala/Function\\d+;") && !arguments.get(receivers + index)) return true;
         return !isHarmless && !isListed(HARMLESS, callee.owner, target)
             && !(receivers == 1 && arguments.get(0) && isListed(CHANGES_RECEIVER, callee.owner, target));
     }

@@ -2,9 +2,10 @@ package fencepost.coverage;
 
 import java.util.*;
 import org.jacoco.core.internal.analysis.filter.*;
+import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.tree.AbstractInsnNode;
 
-/** What JaCoCo's filters know of a method: the code that only the compiler has written, and the copies of `finally` blocks. */
+/** The code of a method that only the compiler has written, and the copies of `finally` blocks. */
 final class Generated implements IFilterContext, IFilterOutput {
     final BitSet instructions = new BitSet();
     private final Body body;
@@ -12,7 +13,13 @@ final class Generated implements IFilterContext, IFilterOutput {
 
     Generated(Body body) {
         this.body = body;
+        int access = body.method.access;
+        if (Scala.hasCompiled(body.type)) {
+            instructions.or(Scala.generatedIn(body));
+            body.method.access &= ~Opcodes.ACC_SYNTHETIC; // Scala has the user's code in synthetic methods, which JaCoCo would ignore.
+        }
         Filters.all().filter(body.method, this, this);
+        body.method.access = access;
     }
 
     /** Returns an instruction with its copies. */

@@ -9,7 +9,7 @@ public final class Methods {
         var in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         var out = new PrintWriter(System.out, false, StandardCharsets.UTF_8);
         var build = new Build(in.readLine());
-        in.lines().forEach(name -> build.type(name).methods.forEach(method -> out.println(method.name)));
+        in.lines().forEach(name -> build.type(name).methods.forEach(method -> out.println(Body.sourceName(build.type(name), method.name))));
         out.flush();
     }
 }

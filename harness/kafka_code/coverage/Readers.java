@@ -39,7 +39,7 @@ final class Readers {
                 // The compiler lists an enum's constants in synthetic methods and classes.
                 if (((type.access | method.access) & ACC_SYNTHETIC) != 0 && !Body.isLambda(method)) continue;
                 List<AbstractInsnNode> reads = Arrays.stream(method.instructions.toArray()).filter(node -> node instanceof FieldInsnNode field
-                    && field.getOpcode() == GETSTATIC && field.name.equals(name) && inherits(build, field.owner, owner)).toList();
+                    && field.getOpcode() == GETSTATIC && field.name.equals(name) && build.inherits(field.owner, owner.name)).toList();
                 if (reads.isEmpty()) continue;
                 var body = new Body(build, type, method);
                 var statements = new Statements(body, new Variables(body));
@@ -52,11 +52,5 @@ final class Readers {
                 }
             }
         }
-    }
-
-    private static boolean inherits(Build build, String name, ClassNode ancestor) {
-        ClassNode type = build.type(name);
-        return type != null && (type == ancestor || inherits(build, type.superName, ancestor)
-            || type.interfaces.stream().anyMatch(one -> inherits(build, one, ancestor)));
     }
 }

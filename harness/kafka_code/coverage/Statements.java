@@ -76,8 +76,8 @@ final class Statements {
         return body.method.tryCatchBlocks.stream().anyMatch(block -> body.position(block.handler) == at);
     }
 
-    private static boolean isOfLogger(AbstractInsnNode node) {
-        return node instanceof MethodInsnNode call && call.owner.equals("org/slf4j/Logger");
+    private boolean isOfLogger(AbstractInsnNode node) {
+        return body.build.effects.isOfLogger(node);
     }
 
     private boolean isLoggingLambda(int at) {

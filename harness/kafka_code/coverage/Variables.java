@@ -79,6 +79,6 @@ final class Variables {
 
     private String parameterName(int slot) {
         List<LocalVariableNode> named = Objects.requireNonNullElse(body.method.localVariables, List.of());
-        return named.stream().filter(one -> one.index == slot).map(one -> one.name).findFirst().orElse(null);
+        return named.stream().filter(one -> one.index == slot).map(one -> Scala.withoutNumber(one.name)).findFirst().orElse(null);
     }
 }

@@ -24,7 +24,8 @@ class Change(NamedTuple):
     method: the method in the source, which for a lambda is the one around it.
     is_removed: the code and its line are the baseline's.
     probes: a bit for each probe that shows that it has run. None if it only logs or throws.
-    readers: if it sets a static field, the classes that read it, with their probes. One of them must be passed.
+    elsewhere: other classes with probes that show it too: the one with an inlined copy, or the readers of the static
+        field that it sets. For a field, only those count.
     is_sync: it stands for the effect of a changed sync, which a bridge only simulates. There it never runs.
     """
 
@@ -33,7 +34,7 @@ class Change(NamedTuple):
     method: str
     is_removed: bool
     probes: int | None
-    readers: tuple[tuple[str, int], ...] = ()
+    elsewhere: tuple[tuple[str, int], ...] = ()
     is_sync: bool = False
 
     @property
@@ -45,8 +46,10 @@ class Change(NamedTuple):
         """Return whether it has run, or need not."""
         if self.is_sync:
             return False
-        if self.readers:
-            return any(bits & hits.probes.get(name, 0) for name, bits in self.readers)
+        if any(bits & hits.probes.get(name, 0) for name, bits in self.elsewhere):
+            return True
+        if self.elsewhere and not self.probes:
+            return False
         passed = hits.probes.get(self.place.class_name, 0)
         return self.probes is None or bool(self.probes & passed) or self.place in hits.interrupted
 
@@ -112,11 +115,12 @@ def _changes_in(rows: Iterable[str]) -> Iterator[Change]:
         side, class_name, method, frame_method, line, probes, *field = row.split("\t")
         change = Change("", Place(class_name, frame_method, int(line)), method, side == "baseline", None)
         if field:
-            change = change._replace(name=f" (a read of {field[0]})", probes=0, readers=_by_class(probes))
+            change = change._replace(name=f" (a read of {field[0]})", probes=0, elsewhere=_by_class(probes))
         elif probes == "sync":
             change = change._replace(name=" (a sync, which only whole Kafka performs)", probes=0, is_sync=True)
         elif probes != "-":
-            change = change._replace(probes=sum(1 << int(probe) for probe in probes.split()))
+            own = sum(1 << int(probe) for probe in probes.split() if ":" not in probe)
+            change = change._replace(probes=own, elsewhere=_by_class(probes))
         changes.append(change)
     for change in sorted(changes, key=lambda one: (one.is_removed, one.outer_class, one.place.line)):
         place = change.place
@@ -129,6 +133,6 @@ def _changes_in(rows: Iterable[str]) -> Iterator[Change]:
 
 def _by_class(probes: str) -> tuple[tuple[str, int], ...]:
     bits = Counter[str]()
-    for name, _, probe in (one.rpartition(":") for one in probes.split()):
+    for name, _, probe in (one.rpartition(":") for one in probes.split() if ":" in one):
         bits[name] |= 1 << int(probe)
     return tuple(bits.items())

@@ -198,7 +198,7 @@ def test_the_agent_shows_which_changes_ran(builds):
         ("inFinally", *marked["inFinally"]["!"]),
     }
     assert {one.method for one in changes if one.has_run(accounts.with_initialisers(Hits()))} == {"<clinit>"}
-    reads = [one for one in changes_of(patch, baseline) if one.readers and not one.is_removed]
+    reads = [one for one in changes_of(patch, baseline) if one.elsewhere and not one.is_removed]
     have_run = {one.name.partition("a read of ")[2]: one.has_run(accounts.with_initialisers(hits)) for one in reads}
     assert have_run == {"list)": True, "UNREAD)": False, "PART)": False}
 
@@ -213,6 +213,19 @@ def test_an_exclusion_that_names_nothing_is_refused(builds, pattern):
 @needs_java
 def test_an_exclusion_may_name_unchanged_code(builds):
     check_exclusions(["Kind", "org.apache.*", "Reader.read"], builds[0][0], builds[1][0])
+
+
+@needs_java
+def test_a_cast_to_object_is_no_change(tmp_path):
+    """JDK 21 adds one to each arm of a generic switch. No other JDK writes it, so another cast is edited."""
+    source = "package org.apache.kafka; class Cast { Object of(Object one) { return %s one; } }"
+    for name, cast in (("patch", "(Number)"), ("baseline", "")):
+        (tmp_path / "Cast.java").write_text(source % cast)
+        compile_java([tmp_path / "Cast.java"], ".", tmp_path / name)
+    baseline, file = build_of("baseline", [tmp_path / "baseline"], None), tmp_path / "patch/org/apache/kafka/Cast.class"
+    assert changes_of(build_of("patch", [tmp_path / "patch"], None), baseline)
+    file.write_bytes(file.read_bytes().replace(b"java/lang/Number", b"java/lang/Object"))
+    assert not changes_of(build_of("patch", [tmp_path / "patch"], None), baseline)
 
 
 @needs_java
