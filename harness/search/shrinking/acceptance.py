@@ -25,7 +25,7 @@ from fencepost.model.bugs.released import flaws_of
 #: As a value of `--accept`: every flaw of the release.
 KNOWN = "known"
 #: A failure can leave these behind, as when a hanging transaction blocks the final reads.
-_AFTER_FAILURE = (GapKind.NOT_CHECKED, GapKind.UNFINISHED, GapKind.UNSETTLED)
+_AFTER_FAILURE = (GapKind.NOT_CHECKED, GapKind.UNFINISHED, GapKind.UNSETTLED, GapKind.IDLE_WORKLOAD)
 
 
 def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:

@@ -74,6 +74,7 @@ def test_a_failure_whose_cause_is_open_makes_a_series_unknown():
         (["KAFKA-17754"], 1, None, None),
         ([KNOWN], 0, GapKind.NOT_CHECKED, GapKind.ACCEPTED_FLAW),
         ([KNOWN], 1, GapKind.NOT_CHECKED, GapKind.NOT_CHECKED),
+        ([KNOWN], 0, GapKind.IDLE_WORKLOAD, GapKind.ACCEPTED_FLAW),
         ([KNOWN], 0, GapKind.CRASH, GapKind.NOT_CHECKED),
     ],
 )
