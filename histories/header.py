@@ -130,6 +130,8 @@ class Header(_TypedObject):
     different_decisions: int | None = None
     #: Whether the patch must differ from its baseline, or must not. None in earlier releases, which needed neither.
     must_differ: bool | None = None
+    #: On whole Kafka, the first difference may come only from a stall at a lock that one build does not take.
+    may_differ_by_stall: bool = False
     #: Whether each changed line of the patch has run, apart from the excluded ones and those that only log or throw.
     #: None in an extra run, and in earlier releases.
     changed_lines: Mapping[str, bool] | None = None

@@ -76,15 +76,17 @@ def _patch_claims(header: Header) -> list[Claim]:
     if header.different_decisions is None:
         return []
     calls = Counter({Count.COMPARED_RUNS: 1} if header.virtual_time else {Count.CALLS: header.kafka_decisions})
-    decisions = Claim(ClaimKind.PATCH, confirmed=header.different_decisions, counts=calls)
+    # A difference of unknown cause shows neither that a patch has an effect, nor that a refactoring has none.
+    differences = 0 if header.must_differ and header.may_differ_by_stall else header.different_decisions
+    decisions = Claim(ClaimKind.PATCH, confirmed=differences, counts=calls)
     if header.changed_lines is None:
         return [decisions, *_claims_to_have_run(ClaimKind.PATCH, header.changed_classes)]
     has_changes = Claim(ClaimKind.CHANGED_CODE, confirmed=int(bool(header.changed_classes)))
     claims = [decisions, has_changes, *_claims_to_have_run(ClaimKind.CHANGED_CODE, header.changed_lines)]
     if header.must_differ:
-        claims.append(Claim(ClaimKind.DIFFERENCE, confirmed=header.different_decisions))
+        claims.append(Claim(ClaimKind.DIFFERENCE, confirmed=differences))
     elif header.must_differ is not None:
-        gaps = [_NO_REFACTORING] if header.different_decisions else []
+        gaps = [_NO_REFACTORING] if differences else []
         claims.append(Claim(ClaimKind.REFACTORING, confirmed=int(not gaps), gaps=gaps))
     return claims
 

@@ -13,6 +13,7 @@ class Output(NamedTuple):
     kind: "SENT", or the name of a `FileChange`.
     object: the receiving host, or the file's path.
     number: as in `FileChanged`.
+    locks, stalls: the locks at which the runtime could stall a thread so far, on all hosts, and how often it did.
     """
 
     time_us: int
@@ -22,12 +23,14 @@ class Output(NamedTuple):
     number: int
     size: int
     checksum: int
+    locks: int
+    stalls: int
 
     @classmethod
     def of(cls, line: str) -> Self:
         """Read a line of `launcher/Trace.java`."""
-        time_us, host, kind, name, number, size, checksum = line.split("\t")
-        return cls(int(time_us), int(host), kind, name, int(number), int(size), int(checksum))
+        time_us, host, kind, name, *numbers = line.split("\t")
+        return cls(int(time_us), int(host), kind, name, *map(int, numbers))
 
     @property
     def words(self) -> str:
@@ -40,9 +43,26 @@ class Output(NamedTuple):
         return f"node {self.host} {self.kind.lower()} {self.object}"
 
 
-def first_different_outputs(one: Sequence[str], other: Sequence[str]) -> tuple[Output | None, Output | None] | None:
-    """Return where two traces first differ, or None if they are equal. A trace that has ended there has None."""
-    for own, others in zip_longest(one, other):
-        if own != others:
-            return Output.of(own) if own else None, Output.of(others) if others else None
+class Difference(NamedTuple):
+    """Where two traces first differ.
+
+    outputs: that of each trace, or None if it has ended.
+    may_be_stall: a thread was stalled after the runs had last taken equally many locks. One more lock moves the stalls,
+    and with them the time and the content of all that follows, even if the code decides the same.
+    """
+
+    outputs: tuple[Output | None, Output | None]
+    may_be_stall: bool
+
+
+def first_difference(one: Sequence[str], other: Sequence[str]) -> Difference | None:
+    """Return None if the traces have the same outputs at the same times."""
+    in_step = 0  # the number of lines until the locks first differ
+    for index, (own, others) in enumerate(zip_longest(one, other)):
+        if own == others:
+            in_step += in_step == index
+        elif not (own and others) or own.rsplit("\t", 2)[0] != others.rsplit("\t", 2)[0]:
+            outputs = Output.of(own) if own else None, Output.of(others) if others else None
+            earlier = Output.of(one[in_step - 1]).stalls if in_step else 0
+            return Difference(outputs, any(output.stalls > earlier for output in outputs if output))
     return None

@@ -9,6 +9,8 @@ import java.util.concurrent.locks.Lock;
 public final class Stalls {
     private static final long[] ONE_IN = {0, 5_000, 500};
     private static final long LONGEST_NS = 20_000_000;
+    /** The locks at which a stall was possible, and the stalls, since the JVM began. */
+    public static long locks, stalls;
 
     private Stalls() {}
 
@@ -18,7 +20,11 @@ public final class Stalls {
         if (oneIn > 0 && Simulation.isSimulated()) {
             SimulatedThread thread = Simulation.thread();
             long bits = Dice.mix(Dice.mix(Simulation.seed() - Simulation.steps()) + ++thread.locks) >>> 1;
-            if (bits % oneIn == 0) thread.work(bits / oneIn % LONGEST_NS);
+            locks++;
+            if (bits % oneIn == 0) {
+                stalls++;
+                thread.work(bits / oneIn % LONGEST_NS);
+            }
         }
         lock.lock();
     }

@@ -3,6 +3,7 @@ package fencepost.launcher;
 import fencepost.core.FileWatcher;
 import fencepost.core.Host;
 import fencepost.core.Simulation;
+import fencepost.core.Stalls;
 import fencepost.network.Link;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,6 +16,7 @@ final class Trace implements FileWatcher {
     private final Path file;
     private final FileWatcher next;
     private final StringBuilder lines = new StringBuilder();
+    private final long earlierLocks = Stalls.locks, earlierStalls = Stalls.stalls;
 
     /** @param next gets the changes that it would get without a trace; it may be null */
     Trace(Path file, FileWatcher next) {
@@ -41,7 +43,8 @@ final class Trace implements FileWatcher {
         CRC32C checksum = new CRC32C();
         checksum.update(bytes);
         lines.append(Simulation.nowNs() / 1_000).append('\t').append(host).append('\t').append(kind).append('\t').append(object)
-            .append('\t').append(number).append('\t').append(bytes.length).append('\t').append(checksum.getValue()).append('\n');
+            .append('\t').append(number).append('\t').append(bytes.length).append('\t').append(checksum.getValue())
+            .append('\t').append(Stalls.locks - earlierLocks).append('\t').append(Stalls.stalls - earlierStalls).append('\n');
     }
 
     /** Appends the lines since the last call to the file. */

@@ -17,7 +17,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.checked_run.variants import TIMINGS
-from fencepost.harness.jvm.trace import Output, first_different_outputs
+from fencepost.harness.jvm.trace import Difference, Output, first_difference
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import class_path_of, was_rebuilt
@@ -144,9 +144,11 @@ class PatchedTarget(MeasuredTarget):
         watch.begin("running the baseline")
         if isinstance(usual := self._usual_run(result, 0, interrupted), str):
             return _with(result, Header(plugin_gaps=[[GapKind.NOT_CHECKED, f"the run has no baseline: {usual}"]]))
-        first = _first_difference(result, self.last, usual, baseline.last)
+        difference = first_difference(self.last.trace, baseline.last.trace)
+        first = difference and _decision(difference, result, self.last, usual)
         header = coverage_header(self.kafka_code, self._changes, self.last.hits, baseline.last.hits)
         header.different_decisions, header.is_one_of_many = int(first is not None), is_one_of_many
+        header.may_differ_by_stall = difference is not None and difference.may_be_stall
         if self._expects_failure and INVALID not in (usual.verdict, result.verdict):
             header.plugin_gaps = [list(_NOT_REPRODUCED)]
         new = new_exceptions(self.last.exceptions, baseline.last.exceptions, self._changes)
@@ -225,12 +227,9 @@ def _with(result: RealRunResult, fields: Header) -> RealRunResult:
     return finish(make, result.header.updated(fields), result.events, results=result.results)
 
 
-def _first_difference(
-    result: RealRunResult, own: Measured, usual: RealRunResult, of_usual: Measured
-) -> DifferentDecision | None:
+def _decision(difference: Difference, result: RealRunResult, own: Measured, usual: RealRunResult) -> DifferentDecision:
     """Describe the first different message or write, with the first different event after it."""
-    if (outputs := first_different_outputs(own.trace, of_usual.trace)) is None:
-        return None
+    outputs = difference.outputs
     earliest = min(filter(None, outputs))
     events = next((pair for pair in zip_longest(result.events, usual.events) if pair[0] != pair[1]), (None, None))
 
@@ -241,6 +240,7 @@ def _first_difference(
 
     what = "a message" if earliest.kind == "SENT" else "a write"
     what += ", while the servers started" if earliest.time_us < own.origin_us else ""
+    what += ", possibly only because one build takes more locks" if difference.may_be_stall else ""
     return DifferentDecision(_since(own, earliest), earliest.host, what, lines(0), lines(1), role="node")
 
 

@@ -10,10 +10,10 @@ from kafka_patches import build
 from written_history import WrittenHistory
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE
+from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE, plugin_claims
 from fencepost.harness.cli.commands.common.reduced_output import print_shrunk
 from fencepost.harness.cli.commands.runs.whole_kafka import restores_baseline
-from fencepost.harness.jvm.trace import first_different_outputs
+from fencepost.harness.jvm.trace import first_difference
 from fencepost.harness.kafka_code.coverage.changes import Change
 from fencepost.harness.kafka_code.coverage.hits import Place
 from fencepost.harness.real.kafka.virtual import jvms
@@ -22,6 +22,7 @@ from fencepost.harness.real.kafka.virtual.patched import after_unsynced_start
 from fencepost.harness.real.run import lifecycle
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.shrinking.reduced import Reduced
+from fencepost.histories.header import Header
 
 needs_java = pytest.mark.needs("jdk25", "maven")
 REAL = "real", "kafka", "--virtual-time"
@@ -42,12 +43,39 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 def test_traces_differ_at_their_first_different_line_or_where_one_ends() -> None:
-    sent, written = "5\t1\tSENT\t2\t0\t9\t255", "7\t2\tWRITTEN\ta.log\t40\t1\t0"
-    assert first_different_outputs([sent, written], [sent, written]) is None
-    own, other = first_different_outputs([sent], [written])
+    sent, written = "5\t1\tSENT\t2\t0\t9\t255\t0\t0", "7\t2\tWRITTEN\ta.log\t40\t1\t0\t0\t0"
+    assert first_difference([sent, written], [sent, written]) is None
+    own, other = first_difference([sent], [written]).outputs
     assert own.words == "node 1 sent 9 bytes (checksum 000000ff) to node 2"
     assert other.words == "node 2 wrote 1 byte (checksum 00000000) to a.log, at position 40"
-    assert first_different_outputs([sent], [sent, written]) == (None, other)
+    assert first_difference([sent], [sent, written]).outputs == (None, other)
+
+
+@pytest.mark.parametrize(
+    ("own", "usual", "may_be_stall"),
+    [
+        (["1 5 1", "2 9 1", "4 12 1"], ["1 5 1", "2 8 1", "3 10 1"], False),
+        (["1 5 1", "2 9 2", "4 12 2"], ["1 5 1", "2 8 2", "3 10 2"], True),
+        (["1 5 1", "2 9 1", "4 12 1"], ["1 5 1", "2 8 1", "3 10 2"], True),
+        (["1 6 1", "2 8 1", "4 12 1"], ["1 5 1", "2 8 1", "3 10 1"], True),
+        (["1 5 1", "2 9 2"], ["1 5 1", "2 8 1"], None),
+    ],
+)
+def test_a_trace_may_differ_by_a_stall_only_after_its_locks_differ(
+    own: list[str], usual: list[str], may_be_stall: bool | None
+) -> None:
+    """A line has a checksum, the locks and the stalls."""
+    difference = first_difference(
+        *([f"5 1 SENT 2 0 9 {one}".replace(" ", "\t") for one in run] for run in (own, usual))
+    )
+    assert (difference and difference.may_be_stall) is may_be_stall
+
+
+@pytest.mark.parametrize(("must_differ", "words"), [(True, "never decided differently"), (False, "no refactoring")])
+def test_a_possible_stall_passes_neither_a_patch_nor_a_refactoring(must_differ: bool, words: str) -> None:
+    header = Header(different_decisions=1, may_differ_by_stall=True, must_differ=must_differ)
+    header.changed_lines, header.changed_classes = {"B.m:1": True}, {"a.B": True}
+    assert [words in gap.message for claim in plugin_claims(header, ()) for gap in claim.gaps] == [True]
 
 
 def logged(first: str, *frames: str):
