@@ -135,7 +135,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ConfigurationsDelta.replay of a RemoveTopicRecord; issue 3556 of AutoMQ, a fork of Kafka",
         ("MetadataMatchesRecords", "StateMachineDeterminism"),
         (KeepsDeletedSettings,),
-        also=("EventuallyMetadataConverges",),
+        also=("EventuallyMetadataConverges", "AcknowledgedMetadataWrite"),
         releases=Affected(first="3.9", seen=("3.9.1", "4.0.0", "4.4.0"), note="Earlier releases were not tried."),
         harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
         workaround="remove a topic's settings before you delete it",

@@ -7,7 +7,7 @@ runs the clients, cleans up, checks the history and stores it.
 
 import shlex
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, replace
 from functools import partial
@@ -31,7 +31,7 @@ from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.results.violations.reported import ReportedViolation, Subject
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
@@ -110,6 +110,9 @@ class ExactTarget(RealTarget, Protocol):
 
     def trace(self, cluster: Any, violation: ReportedViolation) -> Trace | None:
         """Return the messages of a fresh cluster's run up to a violation, or None if they were not observed."""
+
+    def known_flaws(self, result: RealRunResult) -> Mapping[Subject, tuple[str, ...]]:
+        """Return the flaws of the servers' release that explain the violations of a rule on an object."""
 
     def compared(self, result: RealRunResult) -> dict[str, list[str]]:
         """Return lines by label that compare the run with the simulated failure that it follows, if any."""
@@ -271,6 +274,8 @@ def real_run(
                 result = _confirmed(target, result)
             if isinstance(target, ComparedTarget) and (request.repeats_passes or is_failure):
                 result = target.beside_baseline(result, request.is_one_of_many, watch, interrupted)
+            if isinstance(target, ExactTarget) and result.verdict == INVALID:
+                result.flaws_by_subject = dict(target.known_flaws(result))
         report = _stored(target, cluster, result, store, stored_name(result))
         figures = target.compared(result) if isinstance(target, ExactTarget) else {}
         figures |= target.figures(result.header, result.events)

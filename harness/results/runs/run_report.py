@@ -182,9 +182,10 @@ def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
 
 def add_known_causes(violations: Sequence[ReportedViolation], result: RunResult) -> None:
     """Attach to each violation of a result what extra runs have shown: its flaws, and its like in the baseline."""
-    spec = result.spec
+    spec, header = result.spec, result.header
     for violation in violations:
         if (flaws := result.flaws_by_subject.get(violation.subject)) is not None:
-            violation.flaws = [Flaw(all_entries()[flaw], exact_release(spec), spec.mode).to_data() for flaw in flaws]
+            release = header.release if header.is_real_kafka and header.release else exact_release(spec)
+            violation.flaws = [Flaw(all_entries()[flaw], release, spec.mode).to_data() for flaw in flaws]
         violation.without_change = result.rules_without_change
         violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)

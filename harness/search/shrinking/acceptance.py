@@ -58,14 +58,18 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     subjects, has_code = set(subjects_of(result.results)) - inherited, result.header.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
-    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
+    # On whole Kafka, `known` is the only value, and no second run can show whether a flaw is the only cause.
+    is_whole = result.header.is_real_kafka
+    if not all(flaws is None or (flaws and (is_whole or set(flaws) <= set(accepted))) for flaws in traced):
         return None
     gaps = [gap for gap in result.gaps if gap != DOUBTED]
     if not subjects and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
         gaps = [gap for gap in gaps if gap.kind not in _AFTER_FAILURE or list(gap) in result.header.plugin_gaps]
     if gaps:
         return Gap(GapKind.NOT_CHECKED, gaps[0].message) if has_code else None
-    if None not in traced and (not subjects or _has_no_other_cause(result, subjects - of_code.keys(), accepted)):
+    if None not in traced and (
+        not subjects or is_whole or _has_no_other_cause(result, subjects - of_code.keys(), accepted)
+    ):
         named = sorted({flaw for flaws in traced for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
         return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
     rules = joined(sorted({rule for rule, _ in subjects}))

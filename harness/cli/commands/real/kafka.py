@@ -86,7 +86,11 @@ _OF_PATCH = (
     shared.KAFKA_CODE[0].here("With --virtual-time, the patch can be of any module."),
     *(option for option in shared.KAFKA_CODE[1:] if option.name != "kafka_parts"),
     shared.KAFKA_COVERAGE,
-    Option("--accept", Choice(["known"]), "Do not fail a patch for a violation that belongs to its baseline."),
+    Option(
+        "--accept",
+        Choice(["known"]),
+        "In virtual time, do not fail for a recognised flaw of the release, or for one of a patch's baseline.",
+    ),
 )
 _OWN = {
     "schedule": shared.SCHEDULE.here("Also the id of a known bug. In real time, a workload is simulated first."),

@@ -7,7 +7,6 @@ from fencepost.harness.cli.options import refuse
 from fencepost.harness.kafka_code.builds import home_of, load_code
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.coverage.report import check_folder
-from fencepost.histories.errors import InputError
 
 
 def with_given_code(options: RealKafkaOptions) -> tuple[RealKafkaOptions, KafkaCode | None]:
@@ -16,15 +15,13 @@ def with_given_code(options: RealKafkaOptions) -> tuple[RealKafkaOptions, KafkaC
     Raises InputError.
     """
     if options.kafka_code is None:
-        refuse(("kafka_baseline", "exclude_class", "refactoring", "kafka_coverage", "accept"), "needs --kafka-code")
+        refuse(("kafka_baseline", "exclude_class", "refactoring", "kafka_coverage"), "needs --kafka-code")
         return options, None
     refuse(["kafka_home"], "cannot be used with --kafka-code; name the build without your patch in --kafka-baseline")
     version = options.kafka_version and with_patch(options.kafka_version)
     code = load_code(
         options.kafka_code, options.kafka_baseline, options.exclude_class, version, None, (), options.refactoring
     )
-    if options.accept and code.baseline is None:
-        raise InputError("--accept: it compares a patch with its baseline; use it with --kafka-code PATH")
     if options.kafka_coverage is not None:
         check_folder(options.kafka_coverage)
         code = replace(code, reports_coverage=True)

@@ -47,6 +47,8 @@ _SHORT_SESSION = {"session.timeout.ms": "6000", "heartbeat.interval.ms": "1500"}
 _SHORT_SESSION_ON_BROKERS = {
     f"group.consumer.{limit}{name}": value for name, value in _SHORT_SESSION.items() for limit in ("", "min.")
 }
+#: The recovery period grows with these.
+_SHORT_POLLS, _SHORT_DELIVERY = {"max.poll.interval.ms": "15000"}, {"delivery.timeout.ms": "45000"}
 #: All clients are this super user, so the ACLs of a burst are stored and deny nothing.
 _SUPER_USER = {"super.users": "User:ANONYMOUS"}
 _AUTHORIZERS = {
@@ -60,13 +62,16 @@ def with_features(setup: VirtualSetup, seed: int) -> VirtualSetup:
     """Return the setup with the nodes, settings and features of a seed."""
     features = [one for one in features_of(setup.mode, seed) if one in _USABLE]
     servers, consumer = _server_settings(setup, seed, features), _consumer_settings(setup, Stream(seed, "groups"))
+    producer = dict[str, str]()
     if Stream(seed, "timeouts").chance(1, 2):
         servers |= QUICK_FAILOVER | (_SHORT_SESSION_ON_BROKERS if PROTOCOL in consumer else {})
-        consumer |= _SHORT_SESSION
+        consumer |= _SHORT_SESSION | _SHORT_POLLS
+        producer = _SHORT_DELIVERY
     return replace(
         setup,
         shape=_shape(setup.shape, features, Stream(seed, "shape")),
         servers={**setup.servers, **servers},
+        producer={**setup.producer, **producer},
         consumer={**setup.consumer, **consumer},
         seed_features=[one.name for one in features],
         draws_cluster=False,

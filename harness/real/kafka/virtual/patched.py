@@ -5,7 +5,7 @@ Both runs have the same seed, faults and operations, so they are equal until the
 
 import json
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -15,7 +15,6 @@ from weakref import WeakKeyDictionary
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
-from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.checked_run.variants import TIMINGS
 from fencepost.harness.jvm.trace import Difference, Output, first_difference
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm
@@ -27,10 +26,10 @@ from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_clas
 from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
 from fencepost.harness.kafka_code.measurement import coverage_header, measured_classes
 from fencepost.harness.kafka_code.parts import reported_packages
-from fencepost.harness.kafka_code.raft.triggers import UNSYNCED_START, raft_triggers
 from fencepost.harness.real.kafka.virtual.cluster import VirtualCluster
 from fencepost.harness.real.kafka.virtual.exceptions import Logged, logged_exceptions, new_exceptions
 from fencepost.harness.real.kafka.virtual.jvms import Agent
+from fencepost.harness.real.kafka.virtual.known_flaws import known_flaws_in
 from fencepost.harness.real.kafka.virtual.setup import VirtualSetup
 from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.real.run.execution import RealRunResult, check_run
@@ -38,10 +37,9 @@ from fencepost.harness.real.run.lifecycle import perform_again
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
 from fencepost.harness.results.runs.result import finish
 from fencepost.harness.results.runs.trial import Answer
-from fencepost.harness.results.violations.reported import ReportedViolation, subjects_of, violations_of
+from fencepost.harness.results.violations.reported import subjects_of, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError
-from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import event_line
 from fencepost.histories.text.durations import seconds
@@ -159,8 +157,10 @@ class PatchedTarget(MeasuredTarget):
         inherited = inherited_subjects(result.results, result.events, first, subjects_of(usual.results))
         later = sorted({rule for rule, key in subjects if (rule, key) not in inherited})
         answers = self._in_any_timing(result, usual, later, watch, interrupted)
-        for rule in after_unsynced_start(violations_of(result.results), result.events, self.kafka_code.release):
-            if answers.get(rule) is Answer.HELD:
+        # A known flaw is so rare in one schedule that the baseline's timings often miss it.
+        explained = known_flaws_in(violations_of(result.results), result.events, self.kafka_code.release)
+        for rule in later:
+            if answers[rule] is Answer.HELD and all(one in explained for one in subjects if one[0] == rule):
                 answers[rule] = Answer.OPEN
         broke, both, unclear = (
             [rule for rule in later if answers[rule] is answer] for answer in (Answer.HELD, Answer.BROKE, Answer.OPEN)
@@ -208,17 +208,6 @@ class PatchedTarget(MeasuredTarget):
                 elif other.verdict == UNKNOWN and not any(rule in one.compared for one in other.results):
                     answers[rule] = Answer.OPEN
         return answers
-
-
-def after_unsynced_start(violations: Sequence[ReportedViolation], events: Sequence[Event], release: str) -> set[str]:
-    """Return the rules whose violations all follow the trigger of RAFT-UNSYNCED-START.
-
-    That flaw is so rare in one schedule that the baseline's timings often miss it. The history lacks the events that
-    end the other triggers of Raft.
-    """
-    acts = [act for act in raft_triggers(events, release) if act.flaw == UNSYNCED_START]
-    explained = explained_by(acts, violations, events)
-    return {rule for rule, _ in explained} - {one.rule for one in violations if one.subject not in explained}
 
 
 def _with(result: RealRunResult, fields: Header) -> RealRunResult:

@@ -1,6 +1,6 @@
 """A run on whole Kafka in virtual time, for the code that all real runs share."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache
@@ -18,6 +18,7 @@ from fencepost.harness.real.kafka.virtual.cluster import VirtualCluster
 from fencepost.harness.real.kafka.virtual.features import with_features
 from fencepost.harness.real.kafka.virtual.generation import THEME_DURATION_US, generated
 from fencepost.harness.real.kafka.virtual.jvms import NO_AGENT, borrowed_jvm, with_programs
+from fencepost.harness.real.kafka.virtual.known_flaws import known_flaws_in
 from fencepost.harness.real.kafka.virtual.operations import operations_of, workload_header
 from fencepost.harness.real.kafka.virtual.setup import VirtualSetup
 from fencepost.harness.real.run.execution import RealRunResult
@@ -25,7 +26,7 @@ from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.runs.fingerprint import SOURCES, fingerprint
 from fencepost.harness.results.runs.program_files import digest_of
-from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -133,6 +134,11 @@ class VirtualTarget:
 
     def figures(self, header: Header, events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)
+
+    def known_flaws(self, result: RealRunResult) -> Mapping[Subject, tuple[str, ...]]:
+        if self._virtual.is_local_build:  # its changes are not known
+            return {}
+        return known_flaws_in(violations_of(result.results), result.events, self._virtual.release)
 
     def compared(self, result: RealRunResult) -> dict[str, list[str]]:
         if (followed := self._virtual.followed) is None:

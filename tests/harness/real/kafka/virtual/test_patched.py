@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 from kafka_patches import build
-from written_history import WrittenHistory
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE, plugin_claims
@@ -18,9 +17,7 @@ from fencepost.harness.kafka_code.coverage.changes import Change
 from fencepost.harness.kafka_code.coverage.hits import Place
 from fencepost.harness.real.kafka.virtual import jvms
 from fencepost.harness.real.kafka.virtual.exceptions import logged_exceptions, new_exceptions
-from fencepost.harness.real.kafka.virtual.patched import after_unsynced_start
 from fencepost.harness.real.run import lifecycle
-from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.header import Header
 
@@ -102,26 +99,6 @@ def test_a_logged_exception_is_new_if_the_patch_causes_it_and_the_baseline_lacks
     changes = [Change("", Place("kafka/log/Changed", "write", 5), "write", False, 1)]
     usual = logged("java.lang.IllegalStateException", "kafka.log.Changed.write(C:4)")
     assert len(list(new_exceptions(logged(first, *frames) * 2, usual, changes))) == is_new
-
-
-@pytest.mark.parametrize(
-    ("has_appended", "rule", "delays_us", "is_open"),
-    [
-        (False, "DurableBeforePromised", [0], True),
-        (True, "DurableBeforePromised", [0], False),
-        (False, "DurableBeforePromised", [0, 1], False),
-        (False, "TxnAtomicity", [0], False),
-    ],
-)
-def test_a_patch_is_not_blamed_for_the_unsynced_start_of_a_controller(
-    has_appended: bool, rule: str, delays_us: list[int], is_open: bool
-) -> None:
-    history = WrittenHistory()
-    if has_appended:
-        history.append(2, 1, (4, 1, "batch"))
-    history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
-    violations = [ReportedViolation(rule, "", "", history.recorder.events[-1].time_us + delay) for delay in delays_us]
-    assert after_unsynced_start(violations, history.recorder.events, "4.3.0") == ({rule} if is_open else set())
 
 
 @pytest.mark.parametrize(

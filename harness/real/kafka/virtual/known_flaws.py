@@ -1,0 +1,89 @@
+"""Recognises in a run on whole Kafka the known flaws that generated seeds meet most often.
+
+Nothing can repair a flaw there, so no second run proves the cause. A violation is attributed only if the history shows
+the flaw's own trigger on the same object, and the catalogue says that the flaw can break that rule.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from fencepost.checkers.kafka.black_box.written_values import normalised
+from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
+from fencepost.harness.checked_run.triggers import explained_by
+from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.kafka_code.raft.triggers import UNSYNCED_START, raft_triggers
+from fencepost.harness.results.violations.reported import ReportedViolation, Subject
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
+from fencepost.model.bugs.released import flaws_of
+
+_DELETED_SETTINGS, _REMOVED_REPLICA, _CLEARED = "DELETED-TOPIC-SETTINGS", "ELR-REMOVED-REPLICA", "ELR-CLEARED"
+
+
+def known_flaws_in(
+    violations: Sequence[ReportedViolation], events: Sequence[Event], release: str
+) -> dict[Subject, tuple[str, ...]]:
+    """Return the flaws for each subject whose violations all follow a trigger. Only those of KRaft are recognised."""
+    scan = _MetadataScan()
+    for event in events:
+        scan.take(event)
+    # The history lacks the events that end the other triggers of Raft.
+    of_raft = [act for act in raft_triggers(events, release) if act.flaw == UNSYNCED_START]
+    known = {flaw.bug.bug_id for flaw in flaws_of(release, "kraft")}
+    return explained_by([act for act in (*of_raft, *scan.acts()) if act.flaw in known], violations, events)
+
+
+class _MetadataScan:
+    """One pass over the committed metadata, and the reads of settings."""
+
+    def __init__(self) -> None:
+        self._view = MetadataView(Header())
+        self._acts: list[Act] = []
+        #: By topic name, the (setting, value) pairs of its present life, and those of its deleted lives.
+        self._written, self._deleted = (defaultdict[str, set[tuple[str, str]]](set) for _ in range(2))
+        #: The indexes of the events that have emptied lists of eligible leader replicas.
+        self._clearings: set[int] = set()
+        self._times_us: dict[int, int] = {}
+
+    def take(self, event: Event) -> None:
+        if isinstance(event, ev.MetadataApplied):
+            self._on_commit(event)
+        elif isinstance(event, ev.DescribeConfig) and event.type == OK:
+            self._on_read(event)
+
+    def _on_commit(self, event: ev.MetadataApplied) -> None:
+        self._view.feed(event)
+        self._times_us[event.index] = event.time_us
+        for _, kind, fields in self._view.new_records:
+            if kind == "ConfigRecord" and fields["resource_type"] == "topic":
+                self._written[fields["resource_name"]].add((fields["name"], normalised(fields["value"])))
+            elif kind == "RemoveTopicRecord":
+                self._deleted[fields["topic_name"]] |= self._written.pop(fields["topic_name"], set())
+            elif kind == "ClearElrRecord":
+                self._clearings.add(event.index)
+
+    def _on_read(self, read: ev.DescribeConfig) -> None:
+        """A read has all committed settings of a topic, and further ones that only its predecessors had."""
+        shown = {(name, normalised(read.entries.get(name))) for name in read.overrides or ()}
+        committed = {(name, normalised(value)) for name, value in self._view.own_settings("topic", read.key).items()}
+        if committed < shown and shown - committed <= self._deleted[read.key]:
+            self._acts.append(Act(read.time_us, _DELETED_SETTINGS, read.key, read.time_us))
+
+    def acts(self) -> Iterator[Act]:
+        yield from self._acts
+        for name, states in self._view.states.items():
+            yield from self._while_offline(key_of(name), states)
+
+    def _while_offline(self, key: str, states: Sequence[tuple[int, PartitionMetadata]]) -> Iterator[Act]:
+        """A partition has no leader, and none of its replicas is eligible. That lasts until it has a leader."""
+        for place, (index, state) in enumerate(states[1:], 1):
+            before, eligible = states[place - 1][1], state.eligible_leader_replicas
+            if state.leader >= 0 or state.isr or not set(eligible).isdisjoint(state.replicas):
+                continue
+            until_us = next((self._times_us[later] for later, one in states[place:] if one.leader >= 0), None)
+            if eligible:
+                yield Act(self._times_us[index], _REMOVED_REPLICA, key, until_us)
+            elif before.eligible_leader_replicas and index in self._clearings:
+                yield Act(self._times_us[index], _CLEARED, key, until_us)
