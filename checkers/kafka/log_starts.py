@@ -51,11 +51,14 @@ class LogStarts:
             sent.time_us < until_us and _removes(name, value, age_us) for name, value, until_us in self._settings
         )
 
-    def was_deleted(self, acknowledged: Event, offset: int) -> bool:
-        """Whether an acknowledged DeleteRecords, sent after that event, has asked to remove the record at an offset."""
+    def was_deleted(self, acknowledged: Event, offset: int, start_offset: int) -> bool:
+        """Whether a DeleteRecords, sent after that event, has removed the record at an offset.
+
+        It was acknowledged, or else the log starts at exactly the offset that it has asked for.
+        """
         return any(
             isinstance(asked := request.asked, ev.DeleteRecords)
-            and request.is_acknowledged
+            and (request.is_acknowledged or asked.offset == start_offset)
             and acknowledged.index < asked.index
             and (asked.offset < 0 or offset < asked.offset)
             for request in self._deletions

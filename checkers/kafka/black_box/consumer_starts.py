@@ -1,5 +1,6 @@
 """Finds where the consumers of a real cluster have begun to read a partition. That shows the offset they fetched."""
 
+from collections import Counter
 from collections.abc import Iterator
 
 from fencepost.checkers.core.observations import is_read_committed, polls_of
@@ -20,6 +21,8 @@ class ConsumerStarts:
         self._first: dict[int, Event] = {}
         #: By client: the last offset that it has returned, and the invocation of that poll.
         self._returned: dict[tuple[int, OffsetPlace], tuple[int, Event]] = {}
+        #: By partition, the highest position of any consumer.
+        self._ends = Counter[str]()
 
     def rebalanced(self, event: ev.ConsumerRebalanced) -> None:
         """Take note of a callback."""
@@ -38,11 +41,14 @@ class ConsumerStarts:
             return
         # Only a worker's transaction has one poll, so that no rebalance can have come after it.
         is_one_poll = isinstance(event, ev.Poll) or event.transform
+        self._ends |= Counter(event.advanced if isinstance(event, ev.Poll) else ())
         for poll in polls_of(event):
+            self._ends |= Counter({partition: records[-1][0] + 1 for partition, records in poll.items() if records})
             for partition, records in poll.items():
                 place = OffsetPlace(event.group or "", partition)
                 if records and (since := self._since(client, place, records[0][0])) is not None and is_one_poll:
-                    yield Read(place, records[0][0], since, event, is_read_committed(event), is_start=True)
+                    start = Read(place, records[0][0], since, event, is_read_committed(event), is_start=True)
+                    yield start._replace(polled_end=self._ends[partition])
                 if records:
                     self._returned[client, place] = records[-1][0], invocation
 

@@ -23,7 +23,8 @@ indeterminate write. Only a consumer at `read_committed` is taken to fetch stabl
 
 *CommittedOffsetReadable.* These count as not checked: with auto-commit, an offset of 0 and where a consumer begins; an
 offset that a commit without recorded offsets may have written; and one that is gone `offsets.retention.minutes` after
-its commit. If a final fetch shows one of the last two, the verdict is UNKNOWN.
+its commit. If a final fetch shows one of the last two, the verdict is UNKNOWN. Nor is a consumer's start checked if the
+committed offset is beyond all that consumers have read.
 
 *AcknowledgedMetadataWrite.* A read of settings also shows whether the topic exists. A creation without a known id gets
 the first one that is listed, unless a deletion can have come between them. On an existing cluster, topics and
@@ -291,6 +292,8 @@ class KeptWrites(BaseChecker):
         """Whether a commit or an expiry that the history does not show can explain a wrong offset."""
         if not isinstance(read.place, OffsetPlace) or read.is_omitted:
             return False
+        if read.polled_end is not None and any(value > read.polled_end for value in self._current_values(read)):
+            return True  # it can be beyond the end of the log, so that the consumer has reset its position
         retention_us = int(self.header.properties.get("offsets.retention.minutes", _RETENTION_MINUTES)) * 60_000_000
         kept = (write for write in writes if write.answer and write.answer.index < read.began.index)
         committed_us = max((write.invocation.time_us for write in kept), default=read.ended.time_us)
@@ -381,7 +384,8 @@ class KeptWrites(BaseChecker):
             self.report(ACKNOWLEDGED, message, read.ended, evidence, key=read.ended.key)
         elif read.is_start:  # after a loss, the committed offset may be beyond the end of the log
             losses = (loss_at(self.state, place.partition, offset - 1) for offset in self._current_values(read))
-            cause = next((loss for loss in losses if loss is not NO_CAUSE), NO_CAUSE)
+            cause = next((loss for loss in losses if loss is not NO_CAUSE), None)
+            cause = cause or self._loss_behind(invocation, answer, place, read)
             self.report(READABLE, message, read.ended, evidence, key=place.group, cause=cause)
         else:
             cause = self._loss_behind(invocation, answer, place, read)

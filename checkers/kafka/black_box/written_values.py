@@ -91,6 +91,7 @@ class Read(NamedTuple):
     is_stable: it must reflect every write that was acknowledged before it began.
     is_start: a consumer began there. Markers may lie before its first record, so any lower offset fits.
     is_omitted: the response has left the place out. The value is that of a place which nobody has written.
+    polled_end: for a start, the highest position that any consumer has had in that partition.
     """
 
     place: Place
@@ -100,6 +101,7 @@ class Read(NamedTuple):
     is_stable: bool = False
     is_start: bool = False
     is_omitted: bool = False
+    polled_end: int | None = None
 
 
 def topic_value(topic_id: str | None) -> str | Special:

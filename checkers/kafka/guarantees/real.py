@@ -139,7 +139,7 @@ class RealReader(OperationReader):
         log.deleted = frozenset(
             send
             for send in explained
-            if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send])
+            if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send], log.start_offset)
         )
         self._deleted |= log.deleted
 

@@ -114,7 +114,7 @@ class Log:
     expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
     forked: the offsets that `batches` leaves out, because the replicas may differ there.
     cut_off: the sends below `start_offset` whose removal no setting or request explains.
-    deleted: those there that an acknowledged DeleteRecords has asked to remove.
+    deleted: those there that DeleteRecords has removed.
     """
 
     batches: Sequence[Batch]

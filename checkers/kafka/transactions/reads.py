@@ -18,7 +18,7 @@ A record's *writer* is the transaction that sent it. That was open until `ending
 *NoCommittedRecordSkipped*, *TxnAtomicity.* A read is compared only with the records of its own topic, and not with
 those of a deleted one of the same name.
 
-*TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN, unless an acknowledged
+*TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN, unless
 DeleteRecords has removed it. In a simulated run, the logs show its marker.
 """
 
@@ -222,7 +222,7 @@ class TransactionReads(TransactionChecker):
                 starts = LogStarts(self.header, self.state, partition, life)
                 if not starts.may_have_removed(sent, offset, final.call.completion):
                     return True
-                if starts.was_deleted(transaction.completion, offset):
+                if starts.was_deleted(transaction.completion, offset, final.start):
                     self.withdraw(ATOMICITY, EXPIRED)
                     return False
         self._unchecked.append(record)

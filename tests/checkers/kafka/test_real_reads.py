@@ -72,10 +72,21 @@ def test_only_the_loss_of_the_last_committed_record_explains_a_reset(
     causes = {lost_offset: Cause(LOST_WITH_LOG)}
     monkeypatch.setattr(kept_writes, "loss_at", lambda _state, _key, offset: causes.get(offset, NO_CAUSE))
     history = ClientHistory(clients=[1001, 1002])
+    history.poll((8, "i"))
     history.commit(2)
     history.commit(9)
     history.wait(6)
     history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "x"]]}}, process=1)
+    assert broken(history) == rules
+
+
+@pytest.mark.parametrize(("committed", "rules"), [(2, [READABLE]), (3, [])])
+def test_a_consumer_may_reset_an_offset_beyond_all_that_was_read(committed: int, rules: list[str]) -> None:
+    history = ClientHistory(clients=[1001, 1002])
+    history.poll((0, "a"), (1, "b"))
+    history.commit(committed)
+    history.wait(6)
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "a"]]}}, process=1)
     assert broken(history) == rules
 
 

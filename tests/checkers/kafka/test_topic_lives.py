@@ -133,7 +133,7 @@ def test_transactions_count_in_the_life_of_their_topic(start: int, expected: str
 
 
 @pytest.mark.parametrize(
-    ("offset", "outcome", "expected"), [(2, OK, "valid"), (2, INFO, "unknown"), (0, OK, "invalid")]
+    ("offset", "outcome", "expected"), [(2, OK, "valid"), (3, INFO, "unknown"), (0, OK, "invalid")]
 )
 def test_delete_records_explains_a_missing_record_of_a_transaction(offset: int, outcome: str, expected: str) -> None:
     history = ClientHistory(workload="transactions", observations=OWN_CLUSTER)
@@ -225,7 +225,15 @@ def test_a_removed_setting_counts_until_the_brokers_have_applied_that(pauses: in
 
 @pytest.mark.parametrize(
     ("offset", "outcome", "expected"),
-    [(2, OK, "valid"), (-1, OK, "valid"), (-1, INFO, "unknown"), (1, OK, "invalid"), (2, FAIL, "invalid")],
+    [
+        (2, OK, "valid"),
+        (2, INFO, "valid"),
+        (3, INFO, "unknown"),
+        (-1, OK, "valid"),
+        (-1, INFO, "unknown"),
+        (1, OK, "invalid"),
+        (2, FAIL, "invalid"),
+    ],
 )
 def test_delete_records_explains_only_the_records_below_its_offset(offset: int, outcome: str, expected: str) -> None:
     history = ClientHistory(observations=OWN_CLUSTER)
