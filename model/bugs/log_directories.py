@@ -97,11 +97,12 @@ BUGS: tuple[KnownBug, ...] = (
         "A deposed leader truncates only to the new leader's log start offset, if DeleteRecords has moved that past "
         "the point where their logs diverge. If that offset is inside a batch, the follower cannot append the batch, "
         "and marks the partition as failed.",
-        "the broker's log in 3.9.1 and 4.4.0; related to KAFKA-6975, JIRA was not searched",
+        "LeaderEpochFileCache.endOffsetFor and Partition.appendRecordsToFollowerOrFutureReplica in 4.3.0; related "
+        "to KAFKA-6975, JIRA was not searched",
         (),
         (),
         also=("IsrEventuallyConverges",),
-        releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), caveat="only in virtual time"),
+        releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), read=("4.3.0",)),
         harm="a replica never rejoins the ISR",
         workaround="delete the replica's directory",
     ),
