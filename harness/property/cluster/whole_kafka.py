@@ -5,6 +5,7 @@ repeated in a fresh JVM. What whole Kafka cannot do is refused by name if the te
 strategy or the seed has generated it.
 """
 
+from collections import deque
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -46,6 +47,8 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.shape import Shape
 
+_REMEMBERED_RUNS = 30
+
 
 @dataclass(frozen=True, slots=True, repr=False)
 class WholeKafkaRun(ClusterRun):
@@ -78,6 +81,8 @@ class WholeKafkaCluster(ClusterUnderTest):
     def __init__(self, spec: RunSpec, given: Iterable[str], release: str) -> None:
         super().__init__(spec, given)
         self._release = release
+        #: Hypothesis repeats many examples, and each run takes seconds.
+        self._recent: deque[tuple[VirtualSetup, RunRequest, RealRunResult]] = deque(maxlen=_REMEMBERED_RUNS)
 
     def run(
         self,
@@ -106,7 +111,12 @@ class WholeKafkaCluster(ClusterUnderTest):
         test = context.test if seed is None else f"{context.test} seed{seed}"
         class_path = kafka_class_path(version=self._release)
         setup = replace(setup, release=release_of(class_path))
-        return handed_to_test(_run(setup, class_path, request, test, isinstance(faults, GeneratedFaults)))
+        result = next((known for *given, known in self._recent if given == [setup, request]), None)
+        if result is None or is_shown():
+            result = _run(setup, class_path, request, test)
+            self._recent.appendleft((setup, request, result))
+        note_run(result.verdict, result.claims)
+        return handed_to_test(WholeKafkaRun(result, test, isinstance(faults, GeneratedFaults)))
 
     def _spec_of(
         self,
@@ -137,12 +147,11 @@ class WholeKafkaCluster(ClusterUnderTest):
         raise InputError(f"{running_test()}: `cluster.start()` cannot be used with real_kafka; call `cluster.run()`")
 
 
-def _run(setup: VirtualSetup, class_path: str, request: RunRequest, test: str, expects_faults: bool) -> WholeKafkaRun:
+def _run(setup: VirtualSetup, class_path: str, request: RunRequest, test: str) -> RealRunResult:
     target, store = VirtualTarget(setup, class_path, {"virtual_time": True}), context.folder / context.store
 
     def name_of(result: RealRunResult) -> str | None:
         return stored_name(test, result.digest)[1] if result.verdict != VALID and is_shown() else None
 
     with untraced(), real_run(target, request, store, stored_name=name_of) as (result, _):
-        note_run(result.verdict, result.claims)
-    return WholeKafkaRun(result, test, expects_faults)
+        return result

@@ -388,7 +388,12 @@ def schedules(
     """
     cluster = draw_cluster(draw, duration, topics, kinds=kinds)
     spec = marked_spec(mode, cluster)
-    return GeneratedFaults(draw_schedule(draw, spec, topics, kinds, max_size, fixed_heal_us(spec, cluster)), cluster)
+    schedule = draw_schedule(draw, spec, topics, kinds, max_size, fixed_heal_us(spec, cluster))
+    if _is_for_whole_kafka():
+        # Shrinking has time for few runs, and begins with the last draws. So it first leaves out whole faults, which
+        # changes no random choice of the others.
+        schedule = without_dangling(draw(part_of(schedule)))
+    return GeneratedFaults(schedule, cluster)
 
 
 def draw_schedule(

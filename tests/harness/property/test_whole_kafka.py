@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
+from hypothesis import strategies as st
 from prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_artifacts
@@ -29,7 +30,7 @@ from fencepost.strategies import schedules, transactions
 )
 @seed(1)
 @settings(max_examples=100, deadline=None, database=None, report_multiple_bugs=False)
-@given(schedules(kinds=["shutdown", "kill"]), transactions())
+@given(schedules(kinds=["shutdown broker", "kill broker"]), transactions())
 def test_transactions_are_atomic(cluster, faults, workload):
     cluster.run(faults, workload).assert_valid()
 """
@@ -83,6 +84,16 @@ def test_runs_use_the_release_and_share_a_jvm(cluster: ClusterUnderTest) -> None
         run = cluster.run(["kill leader orders-0 at 1500ms for 500ms"], WORKLOAD).assert_valid()
         pids.append(jvms._kept[0][1].pid)
     assert (run.result.header.release, run.result.header.virtual_time, len(set(pids))) == ("4.4.0", True, 1)
+
+
+@pytest.mark.needs("jdk25")
+@pytest.mark.usefixtures("_kafka")
+@pytest.mark.fencepost(real_kafka="4.4.0")
+@settings(max_examples=1, deadline=None)
+@given(seed=st.just(1))
+def test_an_example_does_not_repeat_an_equal_run(cluster: ClusterUnderTest, seed: int) -> None:
+    first, equal, other = (cluster.run([], WORKLOAD, seed=one).assert_valid().result for one in (seed, seed, 2))
+    assert (equal is first, other is first) == (True, False)
 
 
 @pytest.mark.conformance
