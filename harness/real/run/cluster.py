@@ -39,6 +39,7 @@ class RealCluster:
     recovery_checked: false once clients may go unserved for a reason other than the servers.
     warnings: lines for the user that are not stored.
     may_grow: faults can add servers. `cannot` then refuses a node that does not exist yet.
+    seed_of_faults: that of the faults' random choices, if it is not the run's.
     secrets: the values that are removed from what servers have logged.
     """
 
@@ -49,6 +50,7 @@ class RealCluster:
     racks: Mapping[int, str] = MappingProxyType({})
     secrets: Sequence[str] = ()
     may_grow = False
+    seed_of_faults: int | None = None
     protocol_faults = None
     dependency_faults = None
     stores: tuple[int, ...] = ()

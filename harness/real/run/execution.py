@@ -155,7 +155,8 @@ class _Phases:
         self._interrupted = interrupted
         self._healed = threading.Event()
         self._faults = list(spec.schedule)
-        self._injector = Injector(cluster, self._faults, lambda index: Stream(spec.seed, f"fault {index}"))
+        seed = spec.seed if cluster.seed_of_faults is None else cluster.seed_of_faults
+        self._injector = Injector(cluster, self._faults, lambda index: Stream(seed, f"fault {index}"))
 
     @property
     def is_healed(self) -> bool:

@@ -52,8 +52,8 @@ RAFT_FETCH, FOLLOWER_FETCH = _both("RaftFetch"), _both("FollowerFetch")
 #: A failpoint -> the general point that shows the same moment, or the first sign of it. Some share an observation, and
 #: differ in its fields.
 COUNTERPARTS: Mapping[str, str] = {
-    **dict.fromkeys(("raft.became-candidate", "raft.became-leader"), "observed:raft-state"),
-    **dict.fromkeys(("raft.appended", "raft.leader-appended"), "observed:raft-append"),
+    "raft.became-candidate": "observed:raft-state",
+    **dict.fromkeys(("raft.became-leader", "raft.appended", "raft.leader-appended"), "observed:raft-append"),
     **dict.fromkeys(("broker.appended", "broker.follower-appended", "coordinator.appended"), "observed:log-append"),
     "raft.vote-granted": "observed:raft-vote-granted",
     "raft.high-watermark": "observed:raft-high-watermark",

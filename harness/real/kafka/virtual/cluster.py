@@ -36,6 +36,7 @@ class VirtualCluster(MemberCluster):
     def __init__(self, setup: VirtualSetup, jvm: VirtualJvm, class_path: str, has_evidence: bool = True) -> None:
         super().__init__(setup, jvm)
         self._unsupported = unsupported_in(setup.mode)
+        self.seed_of_faults = None if setup.followed is None else setup.followed.seed
         self.observer = VirtualObserver(self)
         if has_evidence:
             schemas = MetadataSchemas(jar_of(class_path, "kafka-metadata"))
@@ -59,7 +60,10 @@ class VirtualCluster(MemberCluster):
             self._start_ensemble()
         else:
             self._format()
-        first = self.setup.followed and self.setup.followed.controller
+        followed = self.setup.followed
+        first, hits_start = (None, False) if followed is None else (followed.controller, followed.hits_start)
+        if hits_start and len(self.controllers) < 2:
+            first = None  # it would be active before the faults begin
         if self.doubts:
             return
         for node in sorted(nodes, key=lambda node: node != first):
@@ -67,9 +71,10 @@ class VirtualCluster(MemberCluster):
             self.start_node(node)
             if node == first:  # it asks for votes, or claims /controller, before the others do
                 self.clock.wait_for(lambda: False, 2 * self.setup.config.kafka.controller_quorum_election_timeout_us)
-        observer, brokers = self.observer, len(self.brokers)
-        self._await(nodes, lambda node: node not in self.brokers or observer.known_brokers.get(node) == brokers)
-        self._await(nodes, lambda _: observer.controller is not None)
+        if not hits_start:
+            observer, brokers = self.observer, len(self.brokers)
+            self._await(nodes, lambda node: node not in self.brokers or observer.known_brokers.get(node) == brokers)
+            self._await(nodes, lambda _: observer.controller is not None)
         for node in (*nodes, *self.zookeepers):
             self.clock.jvm.write_back(node)
 

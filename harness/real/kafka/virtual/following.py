@@ -3,17 +3,21 @@
 Kafka places replicas and elects controllers by chance, so the same id would have other roles than in the simulation.
 Therefore each topic gets the replicas that it had there, and the same controller starts first. After the simulation's
 first failover, a fault hits the controller that has the role of its victim.
+
+A fault's role or point may mean another node or moment in Kafka, whose steps take other times. So the faults have a
+second form, in which each is *pinned* to the node and the time that it had in the simulation.
 """
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.checkers.suite.registry import claims_of
 from fencepost.harness.results.runs.on_real_brokers import Simulated
 from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -23,11 +27,16 @@ from fencepost.histories.text.plurals import count
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import READS
 from fencepost.model.configuration.shape import Shape
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, at_time
 from fencepost.nemesis.core.targets import is_set
+from fencepost.nemesis.kinds import KINDS
 
 #: These roles leave the choice of a node to chance, or name it by its id.
 _OPEN_ROLES = ("node", "broker", "server", "follower", "replica", "client", "controller", "standby-controller")
+#: These name the node that has reached a point, and the other end of its message.
+_ROLES_AT_POINT = ("here", "peer")
+#: A request to create a topic takes about this long on whole Kafka.
+_CREATION_US = 20_000
 
 
 class Creation(NamedTuple):
@@ -53,23 +62,36 @@ class Followed:
     rules: those that the failure breaks.
     controller: the first active one.
     internal_topics: Kafka would create them by itself, on other brokers.
+    seed: that of the faults' random choices, such as the sides of a network partition. The run's own only times it.
+    hits_start: a fault came while the cluster was starting, so the run's times count from the servers' start.
+    pinned: the second form of the faults. It is not stored, because a run has the form that it has used.
     """
 
     rules: Sequence[str]
     controller: int | None
     internal_topics: Sequence[Creation]
     steps: Sequence[Step]
+    seed: int | None = None
+    hits_start: bool = False
+    pinned: Sequence[Fault] = field(default=(), compare=False)
 
     def to_data(self) -> dict[str, Any]:
         """Return it as plain data."""
-        topics, steps = list(map(list, self.internal_topics)), list(map(list, self.steps))
-        return {"rules": list(self.rules), "controller": self.controller, "internal_topics": topics, "steps": steps}
+        return {
+            "rules": list(self.rules),
+            "controller": self.controller,
+            "internal_topics": list(map(list, self.internal_topics)),
+            "steps": list(map(list, self.steps)),
+            "seed": self.seed,
+            "hits_start": self.hits_start,
+        }
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
         """Read what `to_data` has returned. Raises KeyError or TypeError."""
         topics, steps = map(Creation._make, data["internal_topics"]), map(Step._make, data["steps"])
-        return cls(list(map(str, data["rules"])), data["controller"], list(topics), list(steps))
+        rules, hits_start = list(map(str, data["rules"])), bool(data.get("hits_start"))
+        return cls(rules, data["controller"], list(topics), list(steps), data.get("seed"), hits_start)
 
     def agreement(self, events: Sequence[Event], shape: Shape) -> tuple[int, str]:
         """Return how many of the simulation's first steps have the same outcome in this history, also as a sentence."""
@@ -107,9 +129,25 @@ def following(simulated: Simulated, rules: Sequence[str]) -> tuple[Followed, lis
         controller=next((event.node for event in events if isinstance(event, ev.ControllerClaimed)), None),
         internal_topics=[one for one in creations if one.topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)],
         steps=list(_steps(events, spec.shape)),
+        seed=spec.seed,
+        hits_start=_hits_start(events, spec),
+        pinned=_aimed(spec.schedule, events, spec.shape, is_pinned=True),
     )
-    operations = [_placed(operation, creations) for operation in spec.operations]
-    return followed, _aimed(spec.schedule, events, spec.shape), operations
+    return followed, _aimed(spec.schedule, events, spec.shape), list(_in_order(spec.operations, creations))
+
+
+def _hits_start(events: Sequence[Event], spec: RunSpec) -> bool:
+    """Return whether a fault was injected before the cluster had a controller, and all brokers were running."""
+    starting, has_controller = set(spec.shape.broker_ids() if spec.mode == "kraft" else ()), False
+    for event in events:
+        if has_controller and not starting:
+            break
+        if isinstance(event, ev.Injected) and event.fault is not None and not event.error:
+            return True
+        has_controller |= isinstance(event, ev.ControllerClaimed)
+        if isinstance(event, ev.BrokerState) and event.state == "RUNNING":
+            starting.discard(event.node)
+    return False
 
 
 def _creations(events: Sequence[Event]) -> list[Creation]:
@@ -124,20 +162,33 @@ def _creations(events: Sequence[Event]) -> list[Creation]:
     return [creation for creation in by_id.values() if creation.assignments]
 
 
+def _in_order(operations: Sequence[Op], creations: Sequence[Creation]) -> Iterator[Op]:
+    """Yield the placed operations. None overtakes a delayed one of its queue."""
+    due_us: dict[tuple[int, str], int] = {}
+    for given in sorted(operations, key=lambda operation: operation.at_us):
+        operation, queue = _placed(given, creations), (given.client, given.queue)
+        due_us[queue] = max(operation.at_us, due_us.get(queue, 0))
+        yield operation | Op(at_us=due_us[queue])
+
+
 def _placed(operation: Op, creations: Sequence[Creation]) -> Op:
-    if operation.f != "create-topic" or operation.assignments:
+    """Give the creation of a topic its replicas. If a fault has delayed it in the simulation, it waits as long."""
+    if operation.f != "create-topic":
         return operation
     fitting = (
-        assignments
-        for at_us, topic, assignments in creations
-        if (topic, at_us >= operation.at_us) == (operation.key, True)
-        and operation.partition_count in (-1, len(assignments))
-        and operation.replication_factor in (-1, len(assignments[0]))
+        one
+        for one in creations
+        if (one.topic, one.at_us >= operation.at_us) == (operation.key, True)
+        and operation.partition_count in (-1, len(one.assignments))
+        and operation.replication_factor in (-1, len(one.assignments[0]))
+        and list(map(list, operation.assignments)) in ([], one.assignments)
     )
-    return operation | Op(assignments=found) if (found := next(fitting, None)) else operation
+    if (found := next(fitting, None)) is None:
+        return operation
+    return operation | Op(assignments=found.assignments, at_us=max(operation.at_us, found.at_us - _CREATION_US))
 
 
-def _aimed(schedule: Sequence[Fault], events: Sequence[Event], shape: Shape) -> list[Fault]:
+def _aimed(schedule: Sequence[Fault], events: Sequence[Event], shape: Shape, is_pinned: bool = False) -> list[Fault]:
     """Return the faults with the victims that they had in the simulation: by id, or controllers by their roles."""
     faults, elected = list(schedule), list[int]()
     isolated = set(shape.controller_ids()) - set(shape.broker_ids())
@@ -162,12 +213,21 @@ def _aimed(schedule: Sequence[Fault], events: Sequence[Event], shape: Shape) -> 
     for event in events:
         if isinstance(event, ev.ControllerClaimed):
             elected.append(event.node)
-        elif isinstance(event, ev.Injected) and event.fault is not None and not event.error and len(event.nodes) == 1:
-            fault, node = faults[event.fault], event.nodes[0]
-            if fault.target.get("role") in _OPEN_ROLES and not is_set(fault.target):
-                faults[event.fault] = replace(fault, target=target_for(node))
-            struck |= {node: event.fault} if node in isolated and node not in struck and fault.target else {}
+        elif isinstance(event, ev.Injected) and event.fault is not None and not event.error:
+            fault = faults[event.fault]
+            if len(event.nodes) == 1 and fault.target:
+                node, role = event.nodes[0], fault.target.get("role")
+                is_replaced = role in _OPEN_ROLES or (is_pinned and (node not in isolated or role in _ROLES_AT_POINT))
+                if is_replaced and not is_set(fault.target):
+                    fault = replace(fault, target=target_for(node))
+                struck |= {node: event.fault} if node in isolated and node not in struck else {}
+            faults[event.fault] = at_time(fault, event.time_us) if is_pinned and not _needs_point(fault) else fault
     return faults
+
+
+def _needs_point(fault: Fault) -> bool:
+    roles = (target.get("role") for target in (fault.target, fault.other or {}))
+    return bool(KINDS[fault.kind].trigger_refusal(None)) or any(role in _ROLES_AT_POINT for role in roles)
 
 
 def _steps(events: Sequence[Event], shape: Shape) -> Iterator[Step]:

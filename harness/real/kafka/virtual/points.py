@@ -73,8 +73,10 @@ class Points:
         self._of_model: list[tuple[str, Hook]] = []
         self._held: set[tuple[int, bool]] = set()
         self._stops_at_messages = False
-        #: The voters whose last recorded state is `leader`.
-        self._leaders: set[int] = set()
+        #: A voter whose last recorded state is `leader` -> whether it has appended since.
+        self._leaders: dict[int, bool] = {}
+        #: The last one that a leader of each partition has shown.
+        self._high_watermarks: dict[str, int] = {}
         cluster.clock.before_turn = self._prepare_turn
         cluster.listeners[_POINTS_HOST] = self.receive
         cluster.recorder.subscribe(self._take_event)
@@ -155,18 +157,27 @@ class Points:
                 self._reach((SYNCED if sync.has_ended else SYNCING) + name, sync.host)
 
     def _take_event(self, event: Event) -> None:
-        if isinstance(event, ev.RaftState):
-            (self._leaders.add if event.state == "leader" else self._leaders.discard)(event.node)
         if self._awaited and event.type == OBSERVE and event.node is not None:
             for point, hook in self._awaited.get(OBSERVED + event.f, ()):
                 if self._shows(event, point):
                     hook(point, event.node, None, None)
+        match event:
+            case ev.RaftState(state="leader"):
+                self._leaders[event.node] = False
+            case ev.RaftState():
+                self._leaders.pop(event.node, None)
+            case ev.RaftAppend() if event.node in self._leaders:
+                self._leaders[event.node] = True
+            case ev.HighWatermark(role="leader"):
+                self._high_watermarks[event.key] = event.high_watermark
 
     def _shows(self, event: Event, point: str) -> bool:
         """Return whether an observation of the right kind shows this point."""
         match event, point:
-            case ev.RaftState(), "raft.became-candidate" | "raft.became-leader":
-                return point == f"raft.became-{event.state}"
+            case ev.RaftState(), "raft.became-candidate":
+                return event.state == "candidate"
+            case ev.RaftAppend(), "raft.became-leader":  # by then its role is on the disk, as at the model's point
+                return self._leaders.get(event.node) is False
             case ev.RaftVoteGranted(), "raft.vote-granted":
                 return event.candidate != event.node
             case ev.RaftAppend(), "raft.appended" | "raft.leader-appended":
@@ -174,6 +185,8 @@ class Points:
                 return event.node in self._cluster.controllers and (event.node in self._leaders) == is_of_leader
             case ev.LogAppend(), "broker.appended" | "broker.follower-appended":
                 return (event.role == "follower") == (point == "broker.follower-appended")
+            case ev.HighWatermark(), "broker.high-watermark":  # a new leader shows its first one without an advance
+                return event.role == "leader" and event.high_watermark > self._high_watermarks.get(event.key, 0)
             case ev.LogAppend(), "coordinator.appended":
                 return event.role != "follower" and topic_of(event.key) == OFFSETS_TOPIC
         return True

@@ -18,10 +18,12 @@ from fencepost.harness.real.run import lifecycle
 from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
+from fencepost.histories.modes import Mode
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.released import flaws_of
 
 NEWEST = "4.4.0"
+WITHOUT_ZOOKEEPER, WITH_ZOOKEEPER = (NEWEST, "4.3.0", "4.2.0", "4.1.0", "4.0.0"), ("3.9.1", "3.9.0")
 #: A flaw -> a rule that Kafka breaks.
 SHOWN = {
     "COMPACTED-EPOCH-START": "StrongIsr",
@@ -57,18 +59,24 @@ NOT_SHOWN = {
 }
 
 
-def flaws_in(*releases: str) -> list[str]:
-    modes = [(release, mode) for release in releases for mode in ("kraft", "zk") if mode == "kraft" or release < "4"]
-    found = (flaw.bug.bug_id for release, mode in modes for flaw in flaws_of(release, mode))
-    return [name for name in dict.fromkeys(found) if (FOLDER / f"{name}.json").exists()]
+def places() -> dict[str, tuple[str, Mode]]:
+    """Return the newest release that has each flaw, and its schedule's mode, unless only the other has the flaw."""
+    clusters: list[tuple[str, Mode]] = [(release, "kraft") for release in (*WITHOUT_ZOOKEEPER, *WITH_ZOOKEEPER)]
+    clusters += [(release, "zk") for release in WITH_ZOOKEEPER]
+    found: dict[str, tuple[str, Mode]] = {}
+    for release, mode in clusters:
+        for name in (flaw.bug.bug_id for flaw in flaws_of(release, mode)):
+            if (FOLDER / f"{name}.json").exists() and bug_reproduction(name).run.mode in (mode, "kraft"):
+                found.setdefault(name, (release, mode))
+    return found
 
 
 def can_run(name: str) -> bool:
     return not virtual_obstacles(bug_reproduction(name).run_without_bug)
 
 
-OF_NEWEST = [name for name in flaws_in(NEWEST) if bug_reproduction(name).run.mode == "kraft"]
-OF_EARLIER = [name for name in flaws_in("4.3.0", "4.2.0", "4.1.0", "4.0.0", "3.9.1") if name not in OF_NEWEST]
+PLACES = places()
+OF_NEWEST = [name for name, (release, _) in PLACES.items() if release == NEWEST]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -95,13 +103,14 @@ def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
 
 @pytest.mark.conformance
 @pytest.mark.needs("jdk25")
-@pytest.mark.parametrize("name", list(filter(can_run, (*OF_NEWEST, *OF_EARLIER))))
+@pytest.mark.parametrize("name", list(filter(can_run, PLACES)))
 def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: str) -> None:
-    spec = bug_reproduction(name).run
+    spec, (release, mode) = bug_reproduction(name).run, PLACES[name]
     with providing("kafka"):
-        kafka_artifacts(release_for(spec))
+        kafka_artifacts(release)
     one_seed = () if name in SHOWN else ("--seed", str(spec.seed))
-    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--schedule", name, *one_seed)
+    cluster = () if (release, mode) == (release_for(spec), spec.mode) else ("--kafka-version", release, "--mode", mode)
+    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--schedule", name, *cluster, *one_seed)
     assert out, err
     report = json.loads(out)
     assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]

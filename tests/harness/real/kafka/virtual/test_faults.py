@@ -79,7 +79,8 @@ def test_a_fault_hits_at_the_very_moment_of_a_change_of_role_or_of_an_fsync(fenc
     events = valid_run(fencepost, *faults)
     elected = next(one for one in events if isinstance(one, ev.RaftState) and one.state == "leader" and one.time_us)
     pause, loss = first(events, "pause"), first(events, "power-loss")
-    assert (pause.node, pause.time_us) == (elected.node, elected.time_us)
+    appended = next(one for one in events[elected.index :] if (one.f, one.node) == ("raft-append", elected.node))
+    assert (pause.node, pause.time_us) == (elected.node, appended.time_us)
     assert first(events, "disk-lost", loss.time_us).node == loss.node
 
 

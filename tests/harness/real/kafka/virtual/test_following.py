@@ -70,6 +70,33 @@ def test_a_controller_is_named_by_its_role_after_a_failover() -> None:
     assert list(by_node.values()) == [{"role": "standby-controller", "but": killed.name}]
 
 
+def test_the_pinned_faults_have_the_nodes_and_times_of_the_simulation(torn: Simulated) -> None:
+    at_append = Fault("pause", at_point=Trigger("broker.appended", from_us=2_000_000), duration="10ms", target="here")
+    held = Fault("hold-message", at_point=Trigger("sent:EndTxnRequest"), duration="10ms")
+    run = simulated(torn.spec.with_schedule([*torn.spec.schedule, at_append, held]))
+    followed, faults, _ = following(run, ())
+    hits = {event.fault: event for event in run.events if isinstance(event, ev.Injected)}
+    assert (faults, followed.pinned[2].at_point) == (list(run.spec.schedule), held.at_point)
+    for position, fault in enumerate(followed.pinned[:2]):
+        hit = hits[position]
+        assert (fault.at_us, fault.at_point, fault.target) == (hit.time_us, None, {"role": "node", "id": hit.nodes[0]})
+
+
+@pytest.mark.parametrize("from_us", [0, 500_000])
+def test_a_run_is_timed_from_the_start_if_a_fault_has_hit_that(torn: Simulated, from_us: int) -> None:
+    fault = Fault("pause", at_point=Trigger("raft.leader-appended", from_us=from_us), duration="10ms", target="here")
+    followed = following(simulated(replace(torn.spec, seed=7).with_schedule([fault])), ())[0]
+    assert (followed.hits_start, followed.seed) == (from_us == 0, 7)
+
+
+def test_a_creation_waits_as_long_as_a_fault_has_delayed_it(torn: Simulated) -> None:
+    pause = Fault("pause", at="550ms", duration="600ms", target="active-controller")
+    operations = following(simulated(torn.spec.with_schedule([pause])), ())[2]
+    orders_us, payments_us, next_us = (one.at_us for one in operations[:3])
+    assert (orders_us, next_us) == (500_000, payments_us)
+    assert 1_100_000 < payments_us < 1_300_000
+
+
 def test_agreement_names_the_first_write_with_another_outcome(torn: Simulated) -> None:
     followed, shape = following(torn, ())[0], torn.spec.shape
     assert followed.agreement(torn.events, shape) == (6, "on the outcomes of the simulation's 6 steps")
