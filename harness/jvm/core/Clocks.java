@@ -46,7 +46,7 @@ public final class Clocks {
     private static void chargeBusyLoop() {
         if (!Simulation.isSimulated()) return;
         SimulatedThread thread = Simulation.thread();
-        if (++thread.clockReads > (thread.isSpinning ? READS_PER_SPIN : READS_OF_BUSY_LOOP)) {
+        if (thread.initialisers == 0 && ++thread.clockReads > (thread.isSpinning ? READS_PER_SPIN : READS_OF_BUSY_LOOP)) {
             thread.work(SPIN_NS);
             thread.clockReads = 0;
             thread.isSpinning = true;

@@ -20,7 +20,8 @@ public final class Randomness {
     private Randomness() {}
 
     public static long nextSeed(ThreadLocalRandom random) {
-        return inStep(++Simulation.thread().draws);
+        SimulatedThread thread = Simulation.thread();
+        return thread.initialisers > 0 ? Dice.mix(++drawsOfInitialisers) : inStep(++thread.draws);
     }
 
     public static void nextBytes(SecureRandom random, byte[] bytes) {

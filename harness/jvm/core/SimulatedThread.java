@@ -25,6 +25,8 @@ final class SimulatedThread implements Executor {
     int draws;
     int locks;
     long readNs;
+    /** The program's class initialisers that it is in. They run only once in a JVM, so nothing that they do counts. */
+    int initialisers;
     final Map<Integer, Integer> rareDraws = new HashMap<>();
     /** Whether it was last stopped because it did nothing but read the clock. */
     boolean isSpinning;
@@ -72,7 +74,7 @@ final class SimulatedThread implements Executor {
     }
 
     void beginStep() {
-        clockReads = draws = locks = 0;
+        clockReads = draws = locks = initialisers = 0;
         readNs = 0;
         if (!rareDraws.isEmpty()) rareDraws.clear();
         isSpinning = false;

@@ -17,7 +17,7 @@ public final class Stalls {
     /** The program's own Lock.lock. The choice follows from the step, as in `Randomness`. */
     public static void lock(Lock lock) {
         long oneIn = ONE_IN[Math.floorMod(Simulation.seed(), ONE_IN.length)];
-        if (oneIn > 0 && Simulation.isSimulated()) {
+        if (oneIn > 0 && Simulation.isSimulated() && Simulation.thread().initialisers == 0) {
             SimulatedThread thread = Simulation.thread();
             long bits = Dice.mix(Dice.mix(Simulation.seed() - Simulation.steps()) + ++thread.locks) >>> 1;
             locks++;

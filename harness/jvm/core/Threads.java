@@ -98,4 +98,13 @@ public final class Threads {
     static boolean isInitialisingClass() {
         return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals("<clinit>")));
     }
+
+    /** The program's class initialisers call this first, and `endInitialiser` when they return. */
+    public static void beginInitialiser() {
+        if (Simulation.isSimulated()) Simulation.thread().initialisers++;
+    }
+
+    public static void endInitialiser() {
+        if (Simulation.isSimulated()) Simulation.thread().initialisers--;
+    }
 }

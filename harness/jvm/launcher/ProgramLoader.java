@@ -2,6 +2,8 @@ package fencepost.launcher;
 
 import static java.lang.constant.ConstantDescs.CD_Object;
 import static java.lang.constant.ConstantDescs.CD_void;
+import static java.lang.constant.ConstantDescs.CLASS_INIT_NAME;
+import static java.lang.constant.ConstantDescs.MTD_void;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -10,6 +12,7 @@ import java.lang.classfile.ClassModel;
 import java.lang.classfile.ClassTransform;
 import java.lang.classfile.CodeBuilder;
 import java.lang.classfile.CodeElement;
+import java.lang.classfile.CodeTransform;
 import java.lang.classfile.MethodModel;
 import java.lang.classfile.Opcode;
 import java.lang.classfile.constantpool.FieldRefEntry;
@@ -18,6 +21,7 @@ import java.lang.classfile.constantpool.PoolEntry;
 import java.lang.classfile.instruction.FieldInstruction;
 import java.lang.classfile.instruction.InvokeDynamicInstruction;
 import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.classfile.instruction.ReturnInstruction;
 import java.lang.constant.ClassDesc;
 import java.lang.constant.ConstantDesc;
 import java.lang.constant.DirectMethodHandleDesc;
@@ -52,6 +56,20 @@ final class ProgramLoader extends URLClassLoader {
     /** The JVM does not verify these classes, so they need no stack maps. */
     private static final ClassFile FILES = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
 
+    private static final ClassDesc THREADS = ClassDesc.of("fencepost.core.Threads");
+    private static final CodeTransform MARK_INITIALISER = new CodeTransform() {
+        @Override
+        public void atStart(CodeBuilder code) {
+            code.invokestatic(THREADS, "beginInitialiser", MTD_void);
+        }
+
+        @Override
+        public void accept(CodeBuilder code, CodeElement element) {
+            if (element instanceof ReturnInstruction) code.invokestatic(THREADS, "endInitialiser", MTD_void);
+            code.with(element);
+        }
+    };
+
     private final List<String> skippedMethods;
     private final List<String> learningClasses;
 
@@ -70,7 +88,8 @@ final class ProgramLoader extends URLClassLoader {
         URL url = findResource(name.replace('.', '/') + ".class");
         if (url == null) throw new ClassNotFoundException(name);
         try (InputStream stream = url.openStream()) {
-            byte[] bytes = redirected(withoutSkipped(name, Instrument.rewritten(name, stream.readAllBytes())));
+            byte[] bytes = withoutSkipped(name, Instrument.rewritten(name, stream.readAllBytes()));
+            bytes = withMarkedInitialiser(redirected(bytes));
             Class<?> type = defineClass(name, bytes, 0, bytes.length);
             if (learningClasses.contains(name.substring(name.lastIndexOf('.') + 1))) StaticState.addMapsOf(type);
             return type;
@@ -100,6 +119,16 @@ final class ProgramLoader extends URLClassLoader {
             }
         }
         return original;
+    }
+
+    private static byte[] withMarkedInitialiser(byte[] original) {
+        ClassModel model = FILES.parse(original);
+        if (model.methods().stream().noneMatch(ProgramLoader::isInitialiser)) return original;
+        return FILES.transformClass(model, ClassTransform.transformingMethodBodies(ProgramLoader::isInitialiser, MARK_INITIALISER));
+    }
+
+    private static boolean isInitialiser(MethodModel method) {
+        return method.methodName().equalsString(CLASS_INIT_NAME);
     }
 
     private static Target targetOf(ClassDesc owner, String method) {

@@ -45,6 +45,7 @@ public final class Programs {
 
     private static final class DrawsWhenLoaded {
         static final UUID ID = UUID.randomUUID();
+        static final long NUMBER = ThreadLocalRandom.current().nextLong() + System.nanoTime();
     }
 
     private static final class BlocksWhenLoaded {
