@@ -170,7 +170,9 @@ class Ledger(ReplicaState):
         partition, log = self._replica(event)
         isr = tuple(event.isr)
         log.high_watermark = event.high_watermark
-        min_isr = 1 if event.min_isr is None else event.min_isr
+        # Real leaders do not report their minimum, and the metadata no longer has that of a deleted topic.
+        unreported = partition.min_isr if partition.topic_id in self.view.removed else 1
+        min_isr = unreported if event.min_isr is None else event.min_isr
         leader = partition.leaders[log.node] = LeaderView(
             node=log.node,
             epoch=event.leader_epoch,

@@ -18,6 +18,7 @@ from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, SERVICES, Service
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
@@ -84,9 +85,19 @@ class Services(BaseChecker):
                 # A topic is missing, or the run does not demand recovery. So this is a reason for UNKNOWN only.
                 self.gap(words)
             else:
-                cause = self._missing_node(service, key)
+                is_pending = last.error == "UNSTABLE_OFFSET_COMMIT"
+                cause = self._lost_decision(key) if is_pending else self._missing_node(service, key)
                 self.report(service.rule, words, last, (self._heal.index,), key=last.key, cause=cause)
         return super().finish()
+
+    def _lost_decision(self, group: str) -> Cause:
+        """Explain offsets that stay pending by a loss in the logs that must end their transaction."""
+        committing = [
+            one for one in self.state.transactions.all if one.completion.group == group and one.completion.offsets
+        ]
+        subject = subject_of(self.state, *committing)._replace(places=[OFFSETS_TOPIC])
+        cause = cause_for(self.header, self.state, subject) if committing else NO_CAUSE
+        return cause if cause.reason else self._missing_node(SERVICES[ev.FinalOffsets.F], group)
 
     def _missing_node(self, service: Service, key: str) -> Cause:
         """Explain a failure by a server that stays down, if the history has all committed metadata."""

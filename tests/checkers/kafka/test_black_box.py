@@ -368,3 +368,17 @@ def test_a_failed_description_of_a_group_counts_as_not_checked() -> None:
     history.ask("describe-group", "g", {}, {}, type_="fail", error="TIMED_OUT")
     [claim] = history.results()["described-owners"].claims
     assert claim.rules["NoDoubleClientAssignment"].skipped.total() == 1
+
+
+@pytest.mark.parametrize(("elected", "is_explained"), [("__transaction_state-0", True), ("orders-0", False)])
+def test_only_a_loss_of_a_coordinator_explains_offsets_that_stay_pending(elected: str, is_explained: bool) -> None:
+    history = ClientHistory(workload="transactions")
+    did = {"sends": [], "polls": [], "offsets": {KEY: 1}, "end": "commit"}
+    history.ask("txn", "app", {"producer": "0.1", "group": "g"}, did, type_="info")
+    history.ask("elect-leader", elected, {"election_type": "unclean"}, {}, process=1)
+    history.heals(quiet_us=0)
+    history.ask(
+        "final-offsets", "g", {"partitions": [KEY]}, {}, process=2, type_="fail", error="UNSTABLE_OFFSET_COMMIT"
+    )
+    result = history.results()["services"]
+    assert (len(result.excused), len(result.violations)) == (is_explained, not is_explained)

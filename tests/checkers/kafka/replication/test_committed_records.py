@@ -3,6 +3,9 @@
 import pytest
 from partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
+
 
 def committed(**header: object) -> PartitionHistory:
     """Leader 1 commits r0 and r1 on all replicas in epoch 0, and acknowledges them."""
@@ -407,6 +410,24 @@ def test_a_leader_that_resumes_its_epoch_may_write_a_lost_record_again(sent_agai
 def test_the_violation_names_a_minimum_of_one_in_sync_replica() -> None:
     history = last_replica(properties={"min.insync.replicas": "1"})
     assert "The setting min.insync.replicas=1 permits this loss" in history.message("LeaderCompleteness")
+
+
+def test_a_leader_of_a_deleted_topic_that_reports_no_minimum_keeps_the_known_one() -> None:
+    history = committed()
+    history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
+    start = {
+        "isr": [2],
+        "replicas": [1, 2, 3],
+        "epoch_start_offset": 0,
+        "high_watermark": 0,
+        "end_offset": history.ends[2],
+    }
+    history.about("leader-start", 2, start, leader_epoch=1, partition_epoch=1)
+    state = SharedState(history.header, Policy(history.header))
+    for event in history.events:
+        for _, take in state.updates(event):
+            take(event)
+    assert [partition.min_isr for partition in state.ledger.partitions.values()] == [2]
 
 
 def test_the_violation_names_a_replication_factor_of_one() -> None:
