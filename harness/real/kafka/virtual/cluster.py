@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Container, Sequence
+from functools import partial
 from typing import Any
 
 from fencepost.checkers.kafka.recovery.committed_state import unrecovered
@@ -22,6 +23,7 @@ from fencepost.harness.real.zookeeper import servers as zookeeper
 from fencepost.harness.simulation.schedules.virtual_obstacles import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import OPERATORS_PROCESS
+from fencepost.histories.vocabulary import UnregisterBroker
 from fencepost.histories.workload import Op
 
 _OPERATORS_HOST, _FORMATTING_HOST = 65_003, 65_004
@@ -49,6 +51,8 @@ class VirtualCluster(MemberCluster):
         self._operators.on_end = self._settle_request
         #: For each request of the operators, the index of its fault's event, or None if it undoes a fault.
         self._requests: deque[int | None] = deque()
+        #: The brokers whose unregistration was under way when its fault ended.
+        self._unregistered_late: set[int] = set()
 
     # --- the start ----------------------------------------------------------------------------------------------------
 
@@ -187,16 +191,30 @@ class VirtualCluster(MemberCluster):
         self._operators.add([operation | Op(at_us=self.now_us, insist=operation.retry)])
 
     def withdraw(self, operation: Op) -> None:
-        for position in reversed(self._operators.withdraw(lambda one: one.only(*vars(operation)) == operation)):
+        def is_meant(one: Op) -> bool:
+            return one.only(*vars(operation)) == operation
+
+        for position in reversed(self._operators.withdraw(is_meant)):
             if (fault := self._requests[position]) is not None:
                 self.recorder.amend_fault(fault, "the fault ended before its request was answered")
             del self._requests[position]
+        if operation.f == UnregisterBroker.F and self._operators.has(is_meant):
+            self._unregistered_late.add(int(operation.key or 0))
 
     def _settle_request(self, operation: Op, error: str | None) -> None:
         if error and goal_holds(operation, error, self.recorder.events):
             error = None
         if (fault := self._requests.popleft()) is not None:
             self.recorder.amend_fault(fault, error and f"the request ended with {error}")
+        # Only a restart lets such a broker register again.
+        if operation.f == UnregisterBroker.F and (broker := int(operation.key or 0)) in self._unregistered_late:
+            self._unregistered_late.remove(broker)
+            self.clock.schedule(0, partial(self._restart, broker))
+
+    def _restart(self, node: int) -> None:
+        if self.is_running(node):
+            self.kill(node)
+            self.start_node(node)
 
     def restore(self) -> None:
         self._operators.is_abandoned = True

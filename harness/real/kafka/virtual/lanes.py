@@ -82,6 +82,10 @@ class Lane:
         self._waiting = deque(one for one in self._waiting if not is_meant(one))
         return positions
 
+    def has(self, is_meant: Callable[[Op], bool]) -> bool:
+        """Return whether the client has such an operation, and has not finished it."""
+        return any(map(is_meant, self._handed))
+
     def restart(self) -> None:
         """Go on in the client's new process."""
         self._process += self._step

@@ -11,6 +11,8 @@ from fencepost.harness.real.kafka.virtual.programs import ProgramCluster
 from fencepost.harness.real.kafka.virtual.setup import VirtualSetup
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
 
+_COMING_VOTERS = 4
+
 
 class MemberCluster(ProgramCluster):
     """The part of the nemesis's `Cluster` that adds servers, and that fails their log directories.
@@ -46,8 +48,14 @@ class MemberCluster(ProgramCluster):
         identity = servers.kraft_identity(self, node)
         if self._is_dynamic:
             del identity["controller.quorum.voters"]
-            identity["controller.quorum.bootstrap.servers"] = ",".join(map(self._controller_address, self.controllers))
+            identity["controller.quorum.bootstrap.servers"] = ",".join(map(self._controller_address, self._bootstrap()))
         return identity
+
+    def _bootstrap(self) -> list[int]:
+        """Generated faults can replace all first voters. A node finds no leader if its list has none of the others."""
+        first_new = max(*self.first_voters, *self.setup.shape.broker_ids()) + 1
+        coming = range(first_new, first_new + _COMING_VOTERS) if self.setup.selection else ()
+        return sorted({*self.controllers, *coming})
 
     def _controller_address(self, node: int) -> str:
         return f"{self.host(node).address}:{servers.CONTROLLER_PORT}"

@@ -116,3 +116,10 @@ def test_a_broker_survives_a_failed_log_directory_and_gives_up_its_partitions(fe
 def test_what_whole_kafka_lacks_is_refused_by_name(fencepost: Command, fault: str, words: str) -> None:
     code, out, err = fencepost("real", "kafka", "--virtual-time", "--fault", fault)
     assert (code, out, words in " ".join(err.split())) == (254, "", True), err
+
+
+def test_a_broker_is_restarted_if_it_is_unregistered_after_the_fault_has_ended(fencepost: Command) -> None:
+    events = valid_run(fencepost, "pause controllers at 1s for 800ms", "unregister-broker 3 at 1100ms for 100ms")
+    unregistered = [one for one in events if one.f == "unregister-broker" and one.type == OK][-1]
+    assert unregistered.time_us > 1_800_000
+    assert first(events, "node-started", unregistered.time_us).node == 3
