@@ -15,18 +15,19 @@ PARTS: dict[Part, BridgedPart] = {
 }
 
 
-#: What --kafka-coverage reports on with whole Kafka. Each release has some packages of each group.
+#: What --kafka-coverage reports on with whole Kafka, by module. The controller and the coordinators are in several.
 _OF_WHOLE_KAFKA = {
-    "broker": (
-        "kafka/server/",
-        "kafka/cluster/",
-        "kafka/log/",
-        "org/apache/kafka/server/",
-        "org/apache/kafka/storage/",
-    ),
+    "core": ("kafka/server/", "kafka/cluster/", "kafka/log/"),
+    "server": ("org/apache/kafka/server/",),
+    "storage": ("org/apache/kafka/storage/",),
     "controller": (*CONTROLLER_PART.packages, "kafka/controller/", "kafka/zk/"),
-    "coordinators": ("kafka/coordinator/", "org/apache/kafka/coordinator/"),
     "raft": (*RAFT_PART.packages, "kafka/raft/"),
+    "group coordinator": (
+        "kafka/coordinator/group/",
+        *(f"org/apache/kafka/coordinator/{one}/" for one in ("group", "common")),
+    ),
+    "transaction coordinator": ("kafka/coordinator/transaction/", "org/apache/kafka/coordinator/transaction/"),
+    "share coordinator": ("org/apache/kafka/coordinator/share/",),
 }
 
 

@@ -44,7 +44,8 @@ def write_report(code: KafkaCode, parts: Mapping[str, tuple[str, ...]], hits: Hi
         missing = _gather_sources(code, names, Path(sources))
         purpose = f"write the coverage into {folder}"
         branches = run_tool("Report", rows, str(folder), code.build.words, sources, purpose=purpose)
-    shares = ", ".join(f"{part} {_percent_reached(branches, own)} %" for part, own in parts.items())
+    present = {part: own for part, own in parts.items() if any(name.startswith(own) for name in names)}
+    shares = ", ".join(f"{part} {_percent_reached(branches, own)} %" for part, own in present.items())
     lacks = f"; the source of {count(missing, 'file')} was not found" if missing else ""
     return f"the coverage of Kafka's code is in {folder / 'index.html'}; branches reached: {shares}{lacks}"
 
