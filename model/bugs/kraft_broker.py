@@ -79,8 +79,9 @@ BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "COMBINED-LOCKOUT",
         "kraft",
-        "Combined nodes never recover from restarting one after the other. Each new controller renews the old "
-        "sessions and refuses the new processes, which exit and so cause the next failover. Finding this needs "
+        "Combined nodes that restart one after the other keep each other out. Each new controller renews the old "
+        "sessions and refuses the new processes, which exit and so cause the next failover. That ends only if a "
+        "controller happens to stay active for a whole session. Finding this needs "
         "--combined, and a broker session of over half of initial.broker.registration.timeout.ms.",
         "ClusterControlManager.activate and BrokerLifecycleManager.RegistrationTimeoutEvent of 4.0; no JIRA found",
         ("EventuallyUnfenced",),

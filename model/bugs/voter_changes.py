@@ -155,7 +155,7 @@ BUGS: tuple[KnownBug, ...] = (
         faults=_KINDS,
         releases=Affected(first="3.9", seen=("4.0.0", "4.1.0")),
         condition=Condition.DYNAMIC_QUORUM,
-        harm="a removed controller stays active",
+        harm="a removed controller stays active, and no broker finds it",
         workaround="stop it once the removal is committed",
     ),
     KnownBug(

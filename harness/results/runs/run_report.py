@@ -67,7 +67,8 @@ def store_run(
             return False
 
     is_earlier = None if test is None else is_of_test
-    can_replay = result.header.target is None  # in virtual time, a local build of Kafka may have changed
+    # In virtual time, a local build of Kafka may have changed. A test names a release.
+    can_replay = result.header.target is None or (result.header.virtual_time and test is not None)
     with RunWriter(store, name or result.spec.name, result.spec.to_data(), is_earlier, can_replay=can_replay) as writer:
         result.digest = writer.history(result.header, result.events)
         data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))

@@ -8,7 +8,7 @@ from fencepost.harness.real.kafka.virtual.settings import client_settings, with_
 from fencepost.harness.real.kafka.virtual.setup import TRANSACTIONS, WRITTEN, VirtualSetup
 from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.model.configuration.known import modelled_fields
+from fencepost.model.configuration.known import client_fields, modelled_fields
 
 
 def setup_of(spec: RunSpec, release: str, workload: str, unmodelled: Mapping[str, str]) -> VirtualSetup:
@@ -22,6 +22,9 @@ def setup_of(spec: RunSpec, release: str, workload: str, unmodelled: Mapping[str
     # The usual settings of real runs roll segments and fill fetches, which the simulation would not do.
     usual = settings_for(spec.shape, unmodelled, is_quick=False)
     level = {"isolation.level": "read_committed"} if workload == TRANSACTIONS else {}
+    # The config has the times as the profile has shortened them.
+    times = {name for name, one in client_fields().items() if one.metadata["unit"] == "ms"}
+    of_consumers = {name: text for name, text in spec.consumer_properties.items() if name not in times}
     return VirtualSetup(
         mode=spec.mode,
         shape=spec.shape,
@@ -31,7 +34,7 @@ def setup_of(spec: RunSpec, release: str, workload: str, unmodelled: Mapping[str
         | with_busy_quorum(pace.server_settings())
         | {name: text for name, text in spec.properties.items() if name in OF_STORAGE},
         producer=client_settings(config.producer, {}),
-        consumer=client_settings(config.client, level | spec.consumer_properties, is_consumer=True),
+        consumer=client_settings(config.client, level | of_consumers, is_consumer=True),
         zookeeper=zookeeper_settings(config.zookeeper_properties) if spec.mode == "zk" else {},
         features=pace.features() if spec.mode == "kraft" else {},
         topic_config=spec.topic_config,

@@ -1,6 +1,7 @@
 """The schedule of each catalogued flaw on a release that has it, in virtual time.
 
-The flaws of the newest release either show, or are listed here with what keeps them from showing.
+The flaws of the newest release either show, or are listed here with what keeps them from showing. Each reason is
+read from one run's history and logs, and is model-labelled.
 """
 
 import json
@@ -43,17 +44,67 @@ SHOWN = {
     "LATE-REGISTRATION": "EventuallyUnfenced",
     "MISSED-VOTERS": "DecidedBeforeUsed",
     "RAFT-UNSYNCED-START": "DurableBeforePromised",
+    "REMOVED-CANDIDATE": "NoUnexplainedExit",
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
-#: These run, and whole Kafka has one of their rules. All others have an obstacle, or break only rules that it lacks.
-NOT_SHOWN = {
-    "COMBINED-LOCKOUT": "the nodes exit in turn for 16 s after the faults, but then they all register",
+#: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
+BROKEN_BY_OWN_SEED = {
+    "ONLY-VOTER-AWAY": "EventuallyUnfenced",
+    "KAFKA-18137": "TxnAtomicity",
+    "KAFKA-19163": "CommittedOffsetReadable",
+    "KAFKA-19522": "NoFencedBrokerInIsr",
+    "KAFKA-20839": "BootstrapRecordsPresent",
+    "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
+    "ZK-SKIPPED-MARKER": "NoHangingTransaction",
+}
+#: Kafka does what the flaw says, but its rules need a server's internal state. A flaw -> what the history shows.
+WITHOUT_RULE = {
+    # Groups
+    "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer",
+    "LOAD-CHANGES-SESSION": "the paused member loses its partition 1.8 s into its pause",
+    "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
+    "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
+    "STATIC-LEAVE-REVOKING": "the new coordinator fences the member that has left, 1 s after its load",
+    "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
+    # Reassignments
+    "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
+    "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
+    "REASSIGNMENT-STUCK": "the replica that is to be removed joins the ISR, and stays",
+    # Refusals
+    "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
+    "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
+    # Leaders and deadlines
+    "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
+    "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
+    "REMOVED-LEADER-NEEDED": "the quorum has no leader from the kill to the end of the run",
+    # Logs
+    "ERASED-CHECKPOINTS": "the final read returns the deleted records",
+}
+#: Kafka's steps take other times than the model's, or another node wins an election.
+OTHER_TIMING = {
+    "COMBINED-LOCKOUT": "the nodes exit in turn for 16 s after the faults, until a controller outlasts a session",
+    "GONE-BEFORE-JOINING": "the follower is back in the ISR 22 ms before its link is cut",
     "ISR-EQUAL-EPOCH": "the leader proposes the larger ISR only 185 ms after the smaller one is committed",
     "LATE-ALTER-PARTITION": "Kafka repeats the proposal only after the follower is unfenced, so the retry succeeds",
-    "LATE-GROUP-HEARTBEAT": "Java's consumer does not repeat its join before the held one is released",
+    "MOVED-IN-SNAPSHOT": "the broker needs no snapshot, because Kafka cleans the metadata log only once a minute",
     "ONLY-VOTER-UNSYNCED": "the power fails before the creation is acknowledged, and the client's retry succeeds",
+    "REMOVED-LEADER-STAYS": "another controller than the added one wins the last election",
     "SLEPT-THROUGH-CREATION": "the proposals that wait at the paused controller are for the older topic",
+    "TXN-SECOND-LOAD": "the second load begins before the other broker is elected",
+}
+#: Java's clients act in another way than the model's.
+OTHER_CLIENTS = {
+    "DOWNGRADE-KEEPS-TIMER": "the member rejoins before the downgrade; that its empty poll still waits is inferred",
+    "JOIN-WITHOUT-SESSION": "the consumer joins again with the same member id",
+    "LATE-GROUP-HEARTBEAT": "the consumer does not repeat its join before the held one is released",
+    "TXN-DEPOSED-COORDINATOR": "the producer commits after the cuts; that it never asks the old broker is inferred",
+    "TXN-STALE-VERIFICATION": "the producer notices the timeout only after twice that time, as the batch is released",
+}
+#: What the runtime lacks.
+OTHER_RUNTIME = {
+    "LATE-GROUP-COMMIT": "a poll that does not repeat `auto_commit` gets a new consumer, which commits nothing",
+    "STORED-LEADER-UNKNOWN": "all files are written back once the cluster has started, so the voter set survives",
     "TXN-DEPOSED-OFFSET-FETCH": "after an abort, our Java worker seeks back, and does not fetch its offsets",
     "TXN-UNREPLICATED-DECISION": "the markers are sent early, but that rule needs a coordinator's state",
 }
@@ -95,9 +146,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     running = list(filter(can_run, OF_NEWEST))
-    checked = {name for name in running if WHOLE_KAFKA_RULES & set(all_bugs()[name].rules)}
-    assert checked - SHOWN.keys() == NOT_SHOWN.keys()
-    assert SHOWN.keys() <= set(running)
+    assert sorted([*SHOWN, *WITHOUT_RULE, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]) == sorted(running)
+    assert not [name for name in WITHOUT_RULE if WHOLE_KAFKA_RULES & set(all_bugs()[name].rules)]
     assert len(running) >= 45
 
 
@@ -114,9 +164,9 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
     assert out, err
     report = json.loads(out)
     assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]
-    if name in SHOWN:
+    if rule := (SHOWN | BROKEN_BY_OWN_SEED).get(name):
         assert report["verdict"] == "invalid", report["figures"]
         assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
-        assert SHOWN[name] in {violation["rule"] for violation in report["violations"]}
+        assert rule in {violation["rule"] for violation in report["violations"]}
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]

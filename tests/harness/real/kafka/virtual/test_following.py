@@ -97,6 +97,12 @@ def test_a_creation_waits_as_long_as_a_fault_has_delayed_it(torn: Simulated) -> 
     assert 1_100_000 < payments_us < 1_300_000
 
 
+def test_a_consumer_has_the_shortened_times_of_the_simulation(torn: Simulated) -> None:
+    spec = replace(torn.spec, consumer_properties={"max.poll.interval.ms": "10000", "max.poll.records": "7"})
+    consumer = setup_of(spec, "4.4.0", WRITTEN, {}).consumer
+    assert (consumer["max.poll.interval.ms"], consumer["max.poll.records"]) == ("1000", "7")
+
+
 def test_agreement_names_the_first_write_with_another_outcome(torn: Simulated) -> None:
     followed, shape = following(torn, ())[0], torn.spec.shape
     assert followed.agreement(torn.events, shape) == (6, "on the outcomes of the simulation's 6 steps")
