@@ -109,7 +109,8 @@ class Promises(BaseChecker):
         self.compared(DURABLE)
         # A vote must be on disk exactly. An epoch or an offset is also covered by a later one.
         is_durable = durable == promised if what == "vote" else durable >= promised
-        if not is_durable:
+        # A follower repeats its promise with each fetch, which would crowd out the other violations of this rule.
+        if not is_durable and self.is_new(event.node, what, str(promised), str(durable)):
             details = Details(metadata_offsets=(promised,)) if what == "fetch offset" else NO_DETAILS
             self._report_not_durable(event, f"promised the {what} {promised}", durable, details)
         if what == "current epoch":

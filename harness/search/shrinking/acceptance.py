@@ -62,6 +62,8 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     is_whole = result.header.is_real_kafka
     if not all(flaws is None or (flaws and (is_whole or set(flaws) <= set(accepted))) for flaws in traced):
         return None
+    if is_whole and subjects and any(sum(one.counts.values()) > len(one.violations) for one in result.results):
+        return None  # a checker keeps only its first violations, and the others may have another cause
     gaps = [gap for gap in result.gaps if gap != DOUBTED]
     if not subjects and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
         gaps = [gap for gap in gaps if gap.kind not in _AFTER_FAILURE or list(gap) in result.header.plugin_gaps]

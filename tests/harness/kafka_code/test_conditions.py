@@ -86,6 +86,16 @@ def test_only_accept_known_covers_the_baselines_violations(failure, accepted, di
     assert acceptance_of(replace(result, inherited=set()), accepted) is None
 
 
+def test_whole_kafka_accepts_no_violation_that_a_checker_has_not_kept(failure):
+    flaws = dict.fromkeys(subjects_of(failure.results), ("ELR-CLEARED",))
+    header = failure.header.updated(Header(target="kafka"))
+    result = replace(failure, header=header, gaps=[], flaws_by_subject=flaws)
+    assert acceptance_of(result, [KNOWN]).kind is GapKind.ACCEPTED_FLAW
+    failed = next(one for one in result.results if one.violations)
+    cut = [replace(failed, claims=failed.claims * 2)]  # counts each violation twice
+    assert acceptance_of(replace(result, results=cut), [KNOWN]) is None
+
+
 def test_a_violation_is_the_baselines_only_before_the_first_difference_and_on_the_same_object(failure):
     result = failure
     own = set(subjects_of(result.results))

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from fencepost.checkers.kafka.black_box.written_values import normalised
+from fencepost.checkers.kafka.quorum.log import MAJORITY
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.kafka_code.part import Act
@@ -17,6 +18,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of
+from fencepost.model.bugs.catalogue import is_known_for
 from fencepost.model.bugs.released import flaws_of
 
 _DELETED_SETTINGS, _REMOVED_REPLICA, _CLEARED = "DELETED-TOPIC-SETTINGS", "ELR-REMOVED-REPLICA", "ELR-CLEARED"
@@ -32,7 +34,15 @@ def known_flaws_in(
     # The history lacks the events that end the other triggers of Raft.
     of_raft = [act for act in raft_triggers(events, release) if act.flaw == UNSYNCED_START]
     known = {flaw.bug.bug_id for flaw in flaws_of(release, "kraft")}
-    return explained_by([act for act in (*of_raft, *scan.acts()) if act.flaw in known], violations, events)
+    explained = explained_by([act for act in (*of_raft, *scan.acts()) if act.flaw in known], violations, events)
+    if any(act.until_us is None for act in of_raft):  # committed metadata is lost, which can break any rule
+        return explained
+    return {subject: flaws for subject, flaws in explained.items() if all(_can_break(one, subject[0]) for one in flaws)}
+
+
+def _can_break(flaw: str, rule: str) -> bool:
+    """A leader that counts an unsynced promise commits without a majority."""
+    return is_known_for(flaw, rule) or (flaw, rule) == (UNSYNCED_START, MAJORITY.name)
 
 
 class _MetadataScan:
@@ -43,6 +53,7 @@ class _MetadataScan:
         self._acts: list[Act] = []
         #: By topic name, the (setting, value) pairs of its present life, and those of its deleted lives.
         self._written, self._deleted = (defaultdict[str, set[tuple[str, str]]](set) for _ in range(2))
+        self._existing: set[str] = set()
         #: The indexes of the events that have emptied lists of eligible leader replicas.
         self._clearings: set[int] = set()
         self._times_us: dict[int, int] = {}
@@ -59,7 +70,10 @@ class _MetadataScan:
         for _, kind, fields in self._view.new_records:
             if kind == "ConfigRecord" and fields["resource_type"] == "topic":
                 self._written[fields["resource_name"]].add((fields["name"], normalised(fields["value"])))
+            elif kind == "TopicRecord":
+                self._existing.add(fields["name"])
             elif kind == "RemoveTopicRecord":
+                self._existing.discard(fields["topic_name"])
                 self._deleted[fields["topic_name"]] |= self._written.pop(fields["topic_name"], set())
             elif kind == "ClearElrRecord":
                 self._clearings.add(event.index)
@@ -68,7 +82,7 @@ class _MetadataScan:
         """A read has all committed settings of a topic, and further ones that only its predecessors had."""
         shown = {(name, normalised(read.entries.get(name))) for name in read.overrides or ()}
         committed = {(name, normalised(value)) for name, value in self._view.own_settings("topic", read.key).items()}
-        if committed < shown and shown - committed <= self._deleted[read.key]:
+        if read.key in self._existing and committed < shown and shown - committed <= self._deleted[read.key]:
             self._acts.append(Act(read.time_us, _DELETED_SETTINGS, read.key, read.time_us))
 
     def acts(self) -> Iterator[Act]:

@@ -42,6 +42,15 @@ def test_a_promise_is_on_disk(what: str, promised: Any, durable: Any, is_wrong: 
     assert broken(history) == ["DurableBeforePromised"] * is_wrong
 
 
+def test_a_repeated_promise_does_not_crowd_out_a_later_violation() -> None:
+    history = WrittenHistory()
+    for _ in range(30):
+        promise(history, "fetch offset", 8, 7)
+    promise(history, "fetch offset", 8, 7, node=2)
+    violations = result_of(history.header, history.recorder.events, Promises).violations
+    assert [violation.node for violation in violations] == [1, 2]
+
+
 @pytest.mark.parametrize(("durable", "is_wrong"), [([5, 1], False), ([4, 1], True), ([5, None], True)])
 def test_a_candidate_has_synced_its_epoch_and_its_vote(durable: list[Any], is_wrong: bool) -> None:
     history = WrittenHistory()

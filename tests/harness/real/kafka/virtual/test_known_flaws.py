@@ -52,6 +52,21 @@ def test_an_unsynced_start_explains_only_its_own_promises(
     assert flaws_in(history, *violations) == (["RAFT-UNSYNCED-START"] if is_known else [])
 
 
+def test_an_unsynced_start_does_not_explain_another_rule_that_breaks_at_the_same_time() -> None:
+    history = WrittenHistory()
+    history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
+    time_us = history.recorder.events[-1].time_us
+    violations = [ReportedViolation(rule, "", "", time_us) for rule in ("DurableBeforePromised", "NoAckedRecordLost")]
+    assert list(known_flaws_in(violations, history.recorder.events, "4.3.0")) == [("DurableBeforePromised", None)]
+
+
+def test_no_known_flaw_explains_the_settings_of_a_topic_that_stays_deleted() -> None:
+    history = committed(creation("old", a="1"), [("RemoveTopicRecord", {"topic_id": "old", "topic_name": "t"})])
+    history.client("invoke", "describe-config", "t", {})
+    read = history.client("ok", "describe-config", "t", {"entries": {"a": "1"}, "overrides": ["a"]})
+    assert flaws_in(history, ReportedViolation("AcknowledgedMetadataWrite", "", "", read.time_us, key="t")) == []
+
+
 @pytest.mark.parametrize(
     ("shown", "is_known"),
     [({"a": "1", "b": "2"}, True), ({"a": "7", "b": "2"}, False), ({"a": "1"}, False), ({"b": "3"}, False)],
