@@ -1,6 +1,7 @@
 """Tests whose marker has `real_kafka`."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -8,10 +9,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from prerequisites import providing
 
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.real.kafka.virtual import jvms
+from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.schedules.virtual_obstacles import fault_obstacles
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
@@ -109,3 +112,13 @@ def test_hypothesis_finds_kafka_20734_and_shrinks_it(pytester: pytest.Pytester) 
     result.stdout.re_match_lines([r".*INVALID +(TxnAtomicity|NoAbortedRead|NoHangingTransaction)"])
     (logs,) = Path(pytester.path, ".fencepost").glob("*/logs")
     assert any("Couldn't find leader endpoint" in log.read_text() for log in logs.iterdir())
+
+
+@pytest.mark.needs("jdk25")
+@pytest.mark.usefixtures("_kafka")
+@pytest.mark.conformance
+@pytest.mark.fencepost(real_kafka="4.4.0")
+def test_a_failing_example_replaces_the_stored_one(cluster: ClusterUnderTest, tmp_path: Path) -> None:
+    result = cluster.run([], WORKLOAD).assert_valid().result
+    failed = replace(result, verdict=INVALID)
+    assert len({store_run(failed, tmp_path, test="test_one") for _ in range(2)}) == 1
