@@ -48,7 +48,7 @@ from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE,
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.modes import Mode
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASES
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASES
 from fencepost.model.configuration.releases import listed_release
 from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.generators.selection import named_kinds
@@ -253,6 +253,14 @@ def _check(setup: VirtualSetup, request: RunRequest) -> None:
     for settings in (setup.servers, setup.producer, setup.consumer):
         if secret := sorted(settings.keys() - public(settings).keys()):
             raise InputError(f"--virtual-time: the run would store {secret[0]}, which may be secret; take it out")
+    if (
+        setup.config.client.uses_consumer_protocol
+        and is_before(setup.release, "4")
+        and GROUP_PROTOCOLS not in setup.servers
+    ):
+        raise InputError(
+            "group.protocol=consumer: needs Kafka 4.0 or later; add --consumer-property group.protocol=classic"
+        )
     if setup.workload == TRANSACTIONS:
         if setup.shape.clients < LEAST_CLIENTS:
             raise InputError(f"--clients {setup.shape.clients}: transactions need at least {LEAST_CLIENTS}")
