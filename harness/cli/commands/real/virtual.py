@@ -76,6 +76,8 @@ def planned_in_virtual_time(options: RealKafkaOptions, is_campaign: bool) -> "tu
     _check(setup, request)
     if options.accept and setup.is_local_build and (code is None or code.baseline is None):
         raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
+    if options.accept and setup.mode == "zk" and (code is None or code.baseline is None):
+        raise InputError("--accept: no flaw of ZooKeeper mode is recognised in virtual time; take it out")
     build = partial(VirtualTarget, class_path=class_path) if code is None else partial(PatchedTarget, kafka_code=code)
     make_target = partial(build, virtual=setup, setup=stored_setup())
     if request.faults is None and options.duration is None:

@@ -17,6 +17,7 @@ from fencepost.harness.results.violations.reported import ReportedViolation, Sub
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import key_of
 from fencepost.model.bugs.catalogue import is_known_for
 from fencepost.model.bugs.released import flaws_of
@@ -25,15 +26,17 @@ _DELETED_SETTINGS, _REMOVED_REPLICA, _CLEARED = "DELETED-TOPIC-SETTINGS", "ELR-R
 
 
 def known_flaws_in(
-    violations: Sequence[ReportedViolation], events: Sequence[Event], release: str
+    violations: Sequence[ReportedViolation], events: Sequence[Event], release: str, mode: Mode
 ) -> dict[Subject, tuple[str, ...]]:
     """Return the flaws for each subject whose violations all follow a trigger. Only those of KRaft are recognised."""
+    if mode != "kraft":  # ZooKeeper's metadata appears as the same records
+        return {}
     scan = _MetadataScan()
     for event in events:
         scan.take(event)
     # The history lacks the events that end the other triggers of Raft.
     of_raft = [act for act in raft_triggers(events, release) if act.flaw == UNSYNCED_START]
-    known = {flaw.bug.bug_id for flaw in flaws_of(release, "kraft")}
+    known = {flaw.bug.bug_id for flaw in flaws_of(release, mode)}
     explained = explained_by([act for act in (*of_raft, *scan.acts()) if act.flaw in known], violations, events)
     if any(act.until_us is None for act in of_raft):  # committed metadata is lost, which can break any rule
         return explained

@@ -158,7 +158,9 @@ class PatchedTarget(MeasuredTarget):
         later = sorted({rule for rule, key in subjects if (rule, key) not in inherited})
         answers = self._in_any_timing(result, usual, later, watch, interrupted)
         # A known flaw is so rare in one schedule that the baseline's timings often miss it.
-        explained = known_flaws_in(violations_of(result.results), result.events, self.kafka_code.release)
+        explained = known_flaws_in(
+            violations_of(result.results), result.events, self.kafka_code.release, self._virtual.mode
+        )
         for rule in later:
             if answers[rule] is Answer.HELD and all(one in explained for one in subjects if one[0] == rule):
                 answers[rule] = Answer.OPEN

@@ -138,7 +138,7 @@ class VirtualTarget:
     def known_flaws(self, result: RealRunResult) -> Mapping[Subject, tuple[str, ...]]:
         if self._virtual.is_local_build:  # its changes are not known
             return {}
-        return known_flaws_in(violations_of(result.results), result.events, self._virtual.release)
+        return known_flaws_in(violations_of(result.results), result.events, self._virtual.release, self._virtual.mode)
 
     def compared(self, result: RealRunResult) -> dict[str, list[str]]:
         if (followed := self._virtual.followed) is None:

@@ -7,12 +7,16 @@ from written_history import WrittenHistory
 
 from fencepost.harness.real.kafka.virtual.known_flaws import known_flaws_in
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.histories.modes import Mode
 
 Record = tuple[str, dict[str, Any]]
 
 
-def flaws_in(history: WrittenHistory, *violations: ReportedViolation, release: str = "4.3.0") -> list[str]:
-    return [flaw for flaws in known_flaws_in(violations, history.recorder.events, release).values() for flaw in flaws]
+def flaws_in(
+    history: WrittenHistory, *violations: ReportedViolation, release: str = "4.3.0", mode: Mode = "kraft"
+) -> list[str]:
+    explained = known_flaws_in(violations, history.recorder.events, release, mode)
+    return [flaw for flaws in explained.values() for flaw in flaws]
 
 
 def committed(*batches: list[Record]) -> WrittenHistory:
@@ -57,7 +61,7 @@ def test_an_unsynced_start_does_not_explain_another_rule_that_breaks_at_the_same
     history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
     time_us = history.recorder.events[-1].time_us
     violations = [ReportedViolation(rule, "", "", time_us) for rule in ("DurableBeforePromised", "NoAckedRecordLost")]
-    assert list(known_flaws_in(violations, history.recorder.events, "4.3.0")) == [("DurableBeforePromised", None)]
+    assert flaws_in(history, *violations) == ["RAFT-UNSYNCED-START"]
 
 
 def test_no_known_flaw_explains_the_settings_of_a_topic_that_stays_deleted() -> None:
@@ -78,6 +82,7 @@ def test_a_deleted_topic_explains_only_its_own_settings(shown: dict[str, str], i
     read = history.client("ok", "describe-config", "t", {"entries": shown, "overrides": list(shown)})
     violation = ReportedViolation("AcknowledgedMetadataWrite", "", "", read.time_us, key="t")
     assert flaws_in(history, violation) == ["DELETED-TOPIC-SETTINGS"] * is_known
+    assert flaws_in(history, violation, release="3.9.1", mode="zk") == []
 
 
 @pytest.mark.parametrize(

@@ -220,6 +220,7 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
         (("--kafka-version", "3.8.1"), "Kafka 3.8.1 is too old; use 3.9 or later"),
         (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "needs Kafka 4.0 or later"),
+        (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
         (("--fault", "full-disk broker 1 for 1s"), "cannot inject full-disk"),
         (("--faults", "kill,torn-tail"), "cannot inject torn-tail"),
         (("--fault", "kill broker 1 for 1s", "--faults", "kill"), "--faults: cannot be used with --fault"),
