@@ -288,6 +288,30 @@ def without_unused_names(schedule: Sequence[Fault]) -> list[Fault]:
     return [fault if fault.name in used else replace(fault, name=None) for fault in schedule]
 
 
+def with_plain_names(schedule: Sequence[Fault]) -> list[Fault]:
+    """Return the same schedule, with each named fault called by its kind and position, such as "kill-2"."""
+    names = {fault.name: f"{fault.kind}-{place}" for place, fault in enumerate(schedule, 1) if fault.name}
+
+    def plain(name: Any) -> Any:
+        return names.get(name, name)
+
+    def in_target(target: Any) -> Any:
+        if not target:
+            return target
+        others = {"and": [in_target(member) for member in target["and"]]} if "and" in target else {}
+        return {**target, **{key: plain(target[key]) for key in ("name", "but") if key in target}, **others}
+
+    def in_fault(fault: Fault) -> Fault:
+        triggers: dict[str, Any] = {
+            name: replace(trigger, by=plain(trigger.by), after=plain(trigger.after), on=in_target(trigger.on))
+            for name, trigger in fault.triggers.items()
+        }
+        target, other = in_target(fault.target), in_target(fault.other)
+        return replace(fault, name=plain(fault.name), target=target, other=other, **triggers)
+
+    return [in_fault(fault) for fault in schedule]
+
+
 def _texts_in(value: object) -> Iterator[str]:
     if isinstance(value, str):
         yield value

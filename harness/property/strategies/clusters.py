@@ -28,7 +28,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, stream_number, with_plain_names
 from fencepost.nemesis.schedule.lines import fault_line, typed_fault
 from fencepost.nemesis.schedule.reading import parse_fault
 
@@ -40,27 +40,43 @@ class GeneratedFaults(list[Fault]):
     """A list of faults that a strategy generated, with the cluster that it was generated for.
 
     A fault may be given as a line. An empty list tests nothing, whereas a hand-written `[]` is intended.
+
+    fault_seeds: for each fault, the seed of its random choices, such as which broker it hits. The default is its
+        position. None marks a hand-written fault.
     """
 
-    def __init__(self, faults: Iterable[Fault | str] = (), cluster: GeneratedCluster | None = None) -> None:
-        super().__init__(_of_line(one, place) if isinstance(one, str) else one for place, one in enumerate(faults))
+    def __init__(
+        self,
+        faults: Iterable[Fault | str] = (),
+        cluster: GeneratedCluster | None = None,
+        fault_seeds: Sequence[int | None] | None = None,
+    ) -> None:
+        given = [_of_line(one) if isinstance(one, str) else one for one in faults]
+        if fault_seeds is None:
+            fault_seeds = [stream_number(fault, place) for place, fault in enumerate(given)]
+        if len(fault_seeds) != len(given):
+            raise InputError("GeneratedFaults: fault_seeds must have one entry for each fault")
+        super().__init__(replace(fault, draws=seed) for fault, seed in zip(given, fault_seeds, strict=True))
         self.cluster = cluster or GeneratedCluster()
 
     def __repr__(self) -> str:
         """Return Python code for the same run, with each fault as a line if there is one that means the same."""
-        faults = f"[{', '.join(_shortest_code(fault, place) for place, fault in enumerate(self))}]"
-        cluster = "" if self.cluster == GeneratedCluster() else f", {self.cluster!r}"
-        is_plain = not cluster and faults == super().__repr__() and end_us(self) <= DURATION_US
-        return faults if is_plain else f"GeneratedFaults({faults}{cluster})"
+        faults = (_shortest_code(replace(fault, draws=None)) for fault in with_plain_names(self))
+        arguments = [f"[{', '.join(faults)}]"]
+        if self.cluster != GeneratedCluster():
+            arguments.append(repr(self.cluster))
+        if (seeds := [fault.draws for fault in self]) != list(range(len(self))):
+            arguments.append(f"fault_seeds={seeds}")
+        return "[]" if arguments == ["[]"] else f"GeneratedFaults({', '.join(arguments)})"
 
 
-def _of_line(line: str, place: int) -> Fault:
-    return replace(parse_fault(typed_fault(line), "GeneratedFaults"), draws=place)
+def _of_line(line: str) -> Fault:
+    return parse_fault(typed_fault(line), "GeneratedFaults")
 
 
-def _shortest_code(fault: Fault, place: int) -> str:
+def _shortest_code(fault: Fault) -> str:
     line = fault_line(fault.to_data())
-    return json.dumps(line) if line and _of_line(line, place) == fault else repr(fault)
+    return json.dumps(line) if line and _of_line(line) == fault else repr(fault)
 
 
 def end_us(faults: Iterable[Fault]) -> int:

@@ -12,7 +12,8 @@ from hypothesis.vendor.pretty import pretty
 from fencepost import RunSpec, Shape, strategies
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
 from fencepost.harness.property.cluster.run_spec import spec_of_run
-from fencepost.strategies import Fault, faults, faults_and_workloads
+from fencepost.nemesis.core.faults import with_plain_names
+from fencepost.strategies import Fault, GeneratedFaults, faults, faults_and_workloads
 
 UNSHRUNK = settings(deadline=None, database=None, phases=[Phase.generate], report_multiple_bugs=False)
 
@@ -75,7 +76,28 @@ def test_a_written_fault_keeps_the_default_cluster(cluster: ClusterUnderTest) ->
 def test_a_printed_case_gives_the_same_run(cluster: ClusterUnderTest, kinds: list[str] | None) -> None:
     cases = faults_and_workloads(kinds=kinds)
     for text, spec in drawn(cases, lambda case: (pretty(case), spec_of_run(cluster.settings, *case, "test")), 6):
-        assert spec_of_run(cluster.settings, *eval(text, dict(vars(strategies))), "test") == spec
+        pasted = spec_of_run(cluster.settings, *eval(text, dict(vars(strategies))), "test")
+        assert pasted.schedule == spec.with_schedule(with_plain_names(spec.schedule)).schedule
+        assert pasted.with_schedule(spec.schedule) == spec.with_schedule(spec.schedule)
+        assert "draws" not in text
+
+
+def test_a_fault_without_a_line_is_printed_without_draws_or_generated_names() -> None:
+    trigger = {"point": "controller.claimed", "after": "1390000/1", "on": "controller but 1390000/1"}
+    first = Fault("pause", at="1s", duration="3s", target="active-controller", name="1390000/1", draws=0)
+    second = Fault("kill", duration="1s", at_point=trigger, target="here", draws=1)
+    assert repr(GeneratedFaults([first, second])) == (
+        'GeneratedFaults(["pause active-controller name=pause-1 at 1s for 3s", Fault("kill", duration="1s", at_point='
+        '{"point": "controller.claimed", "after": "pause-1", "on": "controller but pause-1"}, target="here")])'
+    )
+
+
+def test_printed_faults_keep_their_seeds_and_a_written_one_stays_written() -> None:
+    case = GeneratedFaults([Fault("kill", at="1s", duration="1s", target="broker", draws=7)])
+    case.append(Fault("pause", at="3s", duration="1s", target="broker"))
+    text = 'GeneratedFaults(["kill broker at 1s for 1s", "pause broker at 3s for 1s"], fault_seeds=[7, None])'
+    assert repr(case) == text
+    assert eval(text) == case
 
 
 @pytest.mark.soak
