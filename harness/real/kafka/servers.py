@@ -103,8 +103,13 @@ def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) ->
         "min.insync.replicas": min_isr,
         "transaction.state.log.min.isr": min_isr,
         **(of_share_topic if any(name.startswith("share.coordinator.") for name in own) else {}),
-        **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)},
+        **without_host_settings(own),
     }
+
+
+def without_host_settings(settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings without those of one host, such as its id, folders, addresses and security."""
+    return {name: value for name, value in settings.items() if not _HOST_SPECIFIC.fullmatch(name)}
 
 
 def generator_config(

@@ -19,7 +19,7 @@ from fencepost.harness.cli.options import refuse
 from fencepost.harness.java.class_paths import is_before, release_of
 from fencepost.harness.jvm.jdk import find_jdk
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
-from fencepost.harness.real.kafka.servers import generator_config, settings_for
+from fencepost.harness.real.kafka.servers import generator_config, settings_for, without_host_settings
 from fencepost.harness.real.kafka.virtual.confirmation import with_best_seed
 from fencepost.harness.real.kafka.virtual.following import following
 from fencepost.harness.real.kafka.virtual.from_spec import setup_of
@@ -113,8 +113,8 @@ def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -
         producer, consumer = {**stored.producer, **producer}, {**stored.consumer, **consumer}
     elif workload == TRANSACTIONS:
         consumer.setdefault("isolation.level", "read_committed")
-    # The times of a stored run in real time fit its short timeouts.
-    servers = settings_for(shape, own, is_quick=stored is None and options.schedule is not None)
+    # The times of a stored run in real time fit its short timeouts. One in virtual time gets no default that it lacked.
+    servers = without_host_settings(own) if stored else settings_for(shape, own, is_quick=options.schedule is not None)
     config = generator_config(mode, shape, servers, topics, producer, consumer)
     setup = VirtualSetup(
         mode=mode,

@@ -6,7 +6,7 @@ from functools import cached_property
 from typing import Any, Self
 
 from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.real.kafka.servers import generator_config, settings_for
+from fencepost.harness.real.kafka.servers import generator_config, without_host_settings
 from fencepost.harness.real.kafka.virtual.following import Followed
 from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS
 from fencepost.harness.simulation.spec.features import Feature
@@ -118,8 +118,9 @@ class VirtualSetup:
                 raise ValueError(f"its workload is {read.workload!r}")
             shape = Shape(**data["shape"])
             check_shape(shape, where)
-            # The run may be someone else's, so it must not name a folder or an address.
-            servers = settings_for(shape, read.servers, is_quick=False)
+            # The run may be someone else's, so it must not name a folder or an address. A default that it lacked,
+            # such as log.roll.ms, would make it another run.
+            servers = without_host_settings(read.servers)
             read = replace(read, shape=shape, servers=servers, operations=list(map(Op.from_data, data["operations"])))
             assert read.recovery_us > 0
         except (KeyError, TypeError, ValueError, AttributeError) as error:

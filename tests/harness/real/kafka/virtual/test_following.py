@@ -154,6 +154,13 @@ def test_a_converted_test_has_the_whole_stored_run(torn: Simulated) -> None:
     assert literal_eval(source.getvalue().partition("\nRUN = ")[2]) == data
 
 
+def test_a_stored_setup_has_the_same_server_settings_but_no_folder(torn: Simulated) -> None:
+    setup = setup_of(torn.spec, "4.4.0", WRITTEN, {})
+    data = json.loads(json.dumps(setup.to_data()))
+    data["servers"]["log.dirs"] = "/elsewhere"
+    assert list(VirtualSetup.from_data(data, "spec.json").servers.items()) == list(setup.servers.items())
+
+
 def test_a_setup_is_stored_with_what_it_follows_and_version_1_still_opens(torn: Simulated) -> None:
     setup = replace(setup_of(torn.spec, "4.4.0", WRITTEN, {}), followed=following(torn, ())[0])
     data = json.loads(json.dumps(setup.to_data()))
