@@ -73,7 +73,8 @@ class VirtualTarget:
         self._workload = Header()
 
     def _take(self, virtual: VirtualSetup) -> None:
-        self.nodes = f"{shape_words(virtual.mode, virtual.shape)}, {count(virtual.shape.clients, 'client')}"
+        servers = "each seed's own cluster" if virtual.draws_cluster else shape_words(virtual.mode, virtual.shape)
+        self.nodes = f"{servers}, {count(virtual.shape.clients, 'client')}"
         self.recovery_us = virtual.recovery_us
         self._virtual = virtual
 

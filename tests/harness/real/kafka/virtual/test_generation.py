@@ -8,6 +8,7 @@ from fencepost.harness.real.kafka.servers import settings_for
 from fencepost.harness.real.kafka.virtual.features import with_features
 from fencepost.harness.real.kafka.virtual.generation import DURATION_US, THEME_DURATION_US, generated
 from fencepost.harness.real.kafka.virtual.setup import TRANSACTIONS, VirtualSetup
+from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.simulation.schedules.virtual_obstacles import fault_obstacles, operation_obstacles
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.shape import Shape
@@ -66,3 +67,11 @@ def test_the_features_of_a_seed_are_stored() -> None:
     setup = with_features(replace(setup_in("kraft"), operations=[], draws_cluster=True), 6)
     assert setup.seed_features
     assert VirtualSetup.from_data(setup.to_data(), "spec.json") == setup
+
+
+def test_a_campaign_names_no_cluster_that_its_seeds_replace(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fencepost.harness.real.kafka.virtual.target.with_programs", str)
+    target = VirtualTarget(replace(setup_in("kraft"), draws_cluster=True), "", {})
+    assert target.nodes.startswith("each seed's own cluster")
+    target.choose_cluster(6)
+    assert target.nodes.startswith("5 controllers, 4 brokers")
