@@ -5,9 +5,11 @@ are those of `liveness`, which needs the final state of each server's memory.
 
 *EventuallyUnfenced*, *LiveBrokerEventuallyRegistered.* In virtual time only the committed registration is checked, and
 not the epoch that the broker uses.
+
+*EventuallyLeaderElected.* In virtual time it is checked only that some running KRaft controller leads.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -15,7 +17,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.recovery.liveness import ISR, UNFENCED
+from fencepost.checkers.kafka.recovery.liveness import ISR, LEADER_ELECTED, UNFENCED
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import REGISTERED
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.majorities import lost_majority
@@ -27,7 +29,7 @@ from fencepost.histories.text.durations import seconds
 
 
 class Unrecovered(NamedTuple):
-    """A broker or a partition that is out of service.
+    """A broker, a partition or the quorum that is out of service.
 
     words: a clause such as "broker 2 was still fenced".
     shown_by: the indexes of the events that show it.
@@ -41,11 +43,11 @@ class Unrecovered(NamedTuple):
 
 
 class CommittedRecovery(BaseChecker):
-    """Checks at the end that every broker is unfenced, and that every partition has a leader."""
+    """Checks at the end that every broker is unfenced, and that the quorum and every partition have a leader."""
 
     name = "committed-recovery"
     claim = ClaimKind.RECOVERY
-    rules = (UNFENCED, REGISTERED, ISR)
+    rules = (UNFENCED, REGISTERED, ISR, LEADER_ELECTED)
     due = MappingProxyType({ISR: ev.QuietEnd})
     targets = ()
     consumes = frozenset({ev.Heal.F, ev.MetadataApplied.F})  # through the shared state
@@ -62,6 +64,7 @@ class CommittedRecovery(BaseChecker):
         is_zookeeper, due_us = self.header.mode == ZK, heal.time_us + heal.quiet_us
         self.compared(REGISTERED if is_zookeeper else UNFENCED)
         self.compared(ISR)
+        self.compared(LEADER_ELECTED, int(not is_zookeeper))
         for one in unrecovered(state.metadata, state.timeline, self.header.brokers, is_zookeeper):
             words = f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} {one.words}"
             if end.time_us < due_us or not self.header.recovery_checked:
@@ -79,6 +82,9 @@ def unrecovered(
 
     It leaves out the brokers that a permanent fault or an operator has removed, and the partitions that wait for them.
     """
+    # Without a controller, the committed metadata stays as healthy as it was.
+    if not is_zookeeper and (roles := events.all(ev.RaftState)) and not _has_leader(events, roles):
+        yield Unrecovered(LEADER_ELECTED, "the quorum had no leader", shown_by=(roles[-1].index,))
     gone = {*events.all(ev.Heal)[-1].outside, *(() if is_zookeeper else metadata.unregistered)}
     for broker in sorted({*brokers, *metadata.brokers} - gone):
         if metadata.is_unfenced(broker):
@@ -95,6 +101,11 @@ def unrecovered(
         if not any(one.may_act_later or (one.type == OK and one.index > created) for one in deletions):
             words = f"partition {key_of(name)} had no leader (ISR {list(partition.isr)})"
             yield Unrecovered(ISR, words, key=key_of(name), shown_by=(metadata.states[name][-1][0],))
+
+
+def _has_leader(events: EventIndex, roles: Sequence[ev.RaftState]) -> bool:
+    last = {role.node: role for role in roles}.values()
+    return any(role.state == "leader" and events.following(role, ev.NodeStopped) is None for role in last)
 
 
 def _waits_for(gone: set[int], partition: PartitionMetadata) -> bool:

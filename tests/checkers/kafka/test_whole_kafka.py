@@ -182,6 +182,15 @@ def test_a_broker_may_stay_fenced_only_after_a_permanent_fault(mode: str, rule: 
     assert recovery(mode, ending_with(*fencing, is_overdue=True, outside=[2])) == ([], False)
 
 
+@pytest.mark.parametrize("is_overdue", [True, False])
+def test_the_quorum_needs_a_leader_in_the_end(is_overdue: bool) -> None:
+    events = ending_with("kraft", "NoOpRecord", {}, is_overdue=is_overdue)
+    assert recovery("kraft", events) == ([], False)
+    leading = last(events, ev.RaftState, lambda one: one.state == "leader")
+    events = replaced(events, leading, value={**leading.value, "state": "unattached", "leader": None})
+    assert recovery("kraft", events) == (["EventuallyLeaderElected"] * is_overdue, not is_overdue)
+
+
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 @pytest.mark.parametrize(("outside", "is_violated"), [([], True), ([3], True), ([2], False)])
 def test_a_partition_may_lack_a_leader_only_if_its_isr_has_failed(

@@ -45,6 +45,7 @@ SHOWN = {
     "MISSED-VOTERS": "DecidedBeforeUsed",
     "RAFT-UNSYNCED-START": "DurableBeforePromised",
     "REMOVED-CANDIDATE": "NoUnexplainedExit",
+    "REMOVED-LEADER-NEEDED": "EventuallyLeaderElected",
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
@@ -77,7 +78,6 @@ WITHOUT_RULE = {
     # Leaders and deadlines
     "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
     "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
-    "REMOVED-LEADER-NEEDED": "the quorum has no leader from the kill to the end of the run",
     # Logs
     "ERASED-CHECKPOINTS": "the final read returns the deleted records",
 }
