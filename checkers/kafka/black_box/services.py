@@ -18,13 +18,14 @@ from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, SERVICES, Service
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
-from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
+from fencepost.checkers.kafka.transaction_causes import cause_for
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
+from fencepost.checkers.state.transaction_losses import FindingBasis
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -92,11 +93,10 @@ class Services(BaseChecker):
 
     def _lost_decision(self, group: str) -> Cause:
         """Explain offsets that stay pending by a loss in the logs that must end their transaction."""
-        committing = [
-            one for one in self.state.transactions.all if one.completion.group == group and one.completion.offsets
-        ]
-        subject = subject_of(self.state, *committing)._replace(places=[OFFSETS_TOPIC])
-        cause = cause_for(self.header, self.state, subject) if committing else NO_CAUSE
+        home, ends = self.state.metadata.home, (one.completion for one in self.state.transactions.all)
+        coordinators = [home(TRANSACTIONS_TOPIC, end.key) for end in ends if end.group == group and end.offsets]
+        subject = FindingBasis([home(OFFSETS_TOPIC, group), *coordinators], {}, since=0)
+        cause = cause_for(self.header, self.state, subject) if coordinators else NO_CAUSE
         return cause if cause.reason else self._missing_node(SERVICES[ev.FinalOffsets.F], group)
 
     def _missing_node(self, service: Service, key: str) -> Cause:

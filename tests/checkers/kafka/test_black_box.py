@@ -370,9 +370,17 @@ def test_a_failed_description_of_a_group_counts_as_not_checked() -> None:
     assert claim.rules["NoDoubleClientAssignment"].skipped.total() == 1
 
 
-@pytest.mark.parametrize(("elected", "is_explained"), [("__transaction_state-0", True), ("orders-0", False)])
-def test_only_a_loss_of_a_coordinator_explains_offsets_that_stay_pending(elected: str, is_explained: bool) -> None:
+@pytest.mark.parametrize(
+    ("elected", "is_explained"),
+    [("__transaction_state-0", True), ("__transaction_state-1", False), ("orders-0", False)],
+)
+def test_only_a_loss_of_its_coordinator_explains_offsets_that_stay_pending(elected: str, is_explained: bool) -> None:
     history = ClientHistory(workload="transactions")
+    state = {"topic_id": "t", "partition": 0, "leader": 1, "isr": [1], "replicas": [1]}
+    state |= {"leader_epoch": 0, "partition_epoch": 0}
+    records = [[0, "TopicRecord", {"name": "__transaction_state", "topic_id": "t"}], [1, "PartitionRecord", state]]
+    value = {"records": records, "end_offset": 2, "role": "controller"}
+    history.recorder.observe(0, "metadata-applied", 1, None, value, None, {"leader_epoch": 1})
     did = {"sends": [], "polls": [], "offsets": {KEY: 1}, "end": "commit"}
     history.ask("txn", "app", {"producer": "0.1", "group": "g"}, did, type_="info")
     history.ask("elect-leader", elected, {"election_type": "unclean"}, {}, process=1)
