@@ -94,8 +94,12 @@ def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) ->
         "share.coordinator.state.topic.replication.factor": replicas,
         "share.coordinator.state.topic.min.isr": min_isr,
     }
+    # Kafka ignores log.roll.hours if log.roll.ms is set.
+    small = {
+        name: text for name, text in _SMALL_CLUSTER.items() if name != "log.roll.ms" or "log.roll.hours" not in own
+    }
     return {
-        **_SMALL_CLUSTER,
+        **small,
         **(QUICK_FAILOVER if is_quick else {}),
         "default.replication.factor": replicas,
         "offsets.topic.replication.factor": replicas,

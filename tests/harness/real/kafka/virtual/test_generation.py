@@ -75,3 +75,8 @@ def test_a_campaign_names_no_cluster_that_its_seeds_replace(monkeypatch: pytest.
     assert target.nodes.startswith("each seed's own cluster")
     target.choose_cluster(6)
     assert target.nodes.startswith("5 controllers, 4 brokers")
+
+
+def test_no_default_of_fencepost_overrides_the_users_time_for_a_segment() -> None:
+    assert "log.roll.ms" in settings_for(Shape(), {})
+    assert "log.roll.ms" not in settings_for(Shape(), {"log.roll.hours": "1"})
