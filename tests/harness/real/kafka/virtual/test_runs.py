@@ -105,6 +105,7 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     shown = subprocess.run(debugger, input="back fault\nshow\n", capture_output=True, text=True, check=True).stdout
     assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", "state leader"))
+    assert_replays(fencepost)
 
 
 @pytest.mark.conformance
