@@ -11,6 +11,9 @@ public final class Reads {
     private static final long CHARGE_NS = 500_000;
     /** 500 MB a second. */
     private static final long BYTE_NS = 2;
+    /** A thread that has only read for two seconds is probably in an endless loop. It is slowed down, to save CPU time. */
+    private static final int STEPS_OF_BUSY_LOOP = 4_000;
+    private static final int SLOWDOWN = 200;
 
     private Reads() {}
 
@@ -18,7 +21,7 @@ public final class Reads {
         if (!Simulation.isSimulated() || !Simulation.process().host.disk.has(channel.path)) return;
         SimulatedThread thread = Simulation.thread();
         thread.readNs += READ_NS + into.remaining() * BYTE_NS;
-        if (thread.readNs >= CHARGE_NS) thread.work(thread.readNs);
+        if (thread.readNs >= CHARGE_NS) thread.work(thread.readNs * (thread.busySteps > STEPS_OF_BUSY_LOOP ? SLOWDOWN : 1));
         thread.process.host.disk.requireWorking(channel.path);
     }
 }

@@ -30,6 +30,8 @@ final class SimulatedThread implements Executor {
     final Map<Integer, Integer> rareDraws = new HashMap<>();
     /** Whether it was last stopped because it did nothing but read the clock. */
     boolean isSpinning;
+    /** How many of its steps in a row have ended in `work`, and not because it blocked. */
+    int busySteps;
     private final Dice dice;
     private long busyNs;
 
@@ -69,6 +71,7 @@ final class SimulatedThread implements Executor {
         }
         long waitNs = LEAST_WAIT_NS + dice.below(WAIT_SPREAD_NS);
         if (dice.oneIn(LONG_WAIT_ONE_IN)) waitNs += dice.below(LONG_WAIT_NS);
+        busySteps = busyNs > 0 ? busySteps + 1 : 0;
         Simulation.schedule(busyNs + waitNs, process, this, continuation);
         busyNs = 0;
     }

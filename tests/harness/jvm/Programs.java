@@ -69,7 +69,8 @@ public final class Programs {
             case "pings" -> pings(arguments[1]);
             case "sends-once" -> sendOnce(arguments[1]);
             case "syncs" -> syncs(Path.of(arguments[1]));
-            case "reads" -> reads(Path.of(arguments[1]));
+            case "reads" -> reads(Path.of(arguments[1]), 10_000);
+            case "reads-long" -> reads(Path.of(arguments[1]), 41_000);
             case "takes-locks" -> takeLocks();
             case "writes" -> writes(Path.of(arguments[1]));
             case "locks" -> lock(Path.of(arguments[1]));
@@ -234,9 +235,9 @@ public final class Programs {
     }
 
     /** Reads a file in 10,000 parts, and says if that fails. */
-    private static void reads(Path folder) throws Exception {
+    private static void reads(Path folder, int count) throws Exception {
         try (FileChannel channel = FileChannel.open(Files.write(folder.resolve("a"), new byte[10_000]))) {
-            for (int position = 0; position < 10_000; position++) channel.read(ByteBuffer.allocate(1), position);
+            for (int position = 0; position < count; position++) channel.read(ByteBuffer.allocate(1), position);
             say("read");
         } catch (IOException failure) {
             say(failure.getMessage());

@@ -258,6 +258,12 @@ def test_reading_takes_time(jvm: VirtualJvm) -> None:
     assert until(jvm, 1) == [(0.5, "read"), (0.5, 0)]
 
 
+def test_a_thread_that_only_reads_is_slowed_down_after_two_seconds(jvm: VirtualJvm) -> None:
+    jvm.start(1, "Programs", "reads-long", str(disk(jvm)))
+    (ended_s, text), _ = until(jvm, 20)
+    assert (text, 11 < ended_s < 13) == ("read", True)
+
+
 def test_a_failed_folder_interrupts_a_read(jvm: VirtualJvm) -> None:
     folder = disk(jvm)
     jvm.start(1, "Programs", "reads", str(folder))
