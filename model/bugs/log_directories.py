@@ -76,11 +76,18 @@ BUGS: tuple[KnownBug, ...] = (
         "any",
         "A power loss just after a segment roll leaves a gap that log recovery does not notice. The closed segment "
         "loses its unsynced tail, and the new one survives. The replica fetches from the new segment's base offset, "
-        "rejoins the ISR, and can lead without the records of the gap.",
+        "rejoins the ISR, and can lead without the records of the gap. With a gap at the end of its metadata log, a "
+        "broker hangs at its start.",
         "UnifiedLog.roll and LogLoader.recoverLog in 3.9; no pull request found, JIRA was not searched",
         (),
         (),
-        also=("StrongIsr", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
+        also=(
+            "StrongIsr",
+            "LeaderCandidateCompleteness",
+            "LeaderCompleteness",
+            "NoAckedRecordLost",
+            "ServerEventuallyReturns",
+        ),
         releases=Affected(
             first="0.8.1",
             seen=("3.9.1", "4.2.0", "4.4.0"),

@@ -135,6 +135,17 @@ def test_a_power_loss_before_a_rolled_segment_is_synced_loses_records(
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("point", "verdict"), [("syncing:log", "invalid"), ("synced:log", "valid")])
+def test_a_gap_in_its_metadata_log_keeps_a_broker_from_starting(fencepost: Command, point: str, verdict: str) -> None:
+    schedule = (DOCS / "findings" / "gap-in-metadata-log.json").read_text()
+    Path("schedule.json").write_text(schedule.replace("syncing:log", point))
+    rolling = "--broker-property", "metadata.log.segment.ms=2000"
+    report, _ = run(fencepost, *release("4.4.0"), *rolling, "--seed", "1", "--schedule", "schedule.json")
+    hangs = "ServerEventuallyReturns" in [violation["rule"] for violation in report["violations"]]
+    assert (report["verdict"], hangs) == (verdict, verdict == "invalid")
+
+
+@pytest.mark.conformance
 @pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrEventuallyConverges"]), (1, [])])
 def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, offset: int, rules: list[str]) -> None:
     schedule = (DOCS / "findings" / "mid-batch-start.json").read_text()
