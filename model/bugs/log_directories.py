@@ -99,6 +99,26 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="after a power loss, let the broker copy its partitions again, or set flush.messages=1",
     ),
     KnownBug(
+        "UNREGISTERED-LEADER",
+        "kraft",
+        "A restarted broker takes the leaderships of its former process before it can register again. After a power "
+        "loss, its coordinators append to a shortened log in the old leader epoch, and no truncation removes that.",
+        "BrokerServer.startup and ReplicaManager.applyDelta in 4.3.0; no pull request found, JIRA was not searched",
+        (),
+        (),
+        also=("StrongIsr", "LeaderCandidateCompleteness", "LeaderCompleteness"),
+        releases=Affected(
+            first="4.3",
+            seen=("4.4.0",),
+            read=("4.3.0",),
+            caveat="only in virtual time",
+            note="Earlier releases were not tried.",
+        ),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="after a power loss and a quick restart, a replica of a coordinator's log differs from its leader's",
+        workaround="after a power loss, start a broker only once it is fenced",
+    ),
+    KnownBug(
         "MID-BATCH-START",
         "any",
         "A deposed leader truncates only to the new leader's log start offset, if DeleteRecords has moved that past "

@@ -146,6 +146,18 @@ def test_a_gap_in_its_metadata_log_keeps_a_broker_from_starting(fencepost: Comma
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("fault", "verdict"), [("power-loss", "invalid"), ("kill", "valid")])
+def test_a_broker_leads_with_a_shortened_log_before_it_has_registered(
+    fencepost: Command, fault: str, verdict: str
+) -> None:
+    schedule = (DOCS / "findings" / "unregistered-leader.json").read_text()
+    Path("schedule.json").write_text(schedule.replace('"power-loss ', f'"{fault} '))
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
+    diverges = "StrongIsr" in [violation["rule"] for violation in report["violations"]]
+    assert (report["verdict"], diverges) == (verdict, verdict == "invalid")
+
+
+@pytest.mark.conformance
 @pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrEventuallyConverges"]), (1, [])])
 def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, offset: int, rules: list[str]) -> None:
     schedule = (DOCS / "findings" / "mid-batch-start.json").read_text()
@@ -181,13 +193,17 @@ def test_a_seed_has_one_history_whatever_ran_before_it(
     options = (*release(version), *options, "--duration", "20s", "--rate", "30", "--faults", "kill,isolate,pause")
     first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in "121")
     assert first["digest"] == again["digest"] != other["digest"]
-    assert (first["verdict"], other["verdict"]) == ("valid", "valid")
+    # A short run need not inject each kind.
+    assert not [one for report in (first, other) for one in report["gaps"] if one["kind"] != "fault-missed"]
+    assert first["violations"] == other["violations"] == []
 
 
 @pytest.mark.conformance
 def test_faults_hit_clients_and_a_blocked_partition_stops_no_other(fencepost: Command) -> None:
     faults = ("kill client 0 at 8s for 2s", "pause client 1 at 8s for 2s", "pause leader orders-0 at 12s for 5s")
-    report, events = run(fencepost, *release("4.2.0"), *(word for fault in faults for word in ("--fault", fault)))
+    # With acks=all, every partition would wait for the paused broker.
+    options = "--producer-property", "acks=1", *(word for fault in faults for word in ("--fault", fault))
+    report, events = run(fencepost, *release("4.2.0"), *options)
     assert report["verdict"] == "valid"
 
     def writers(from_s: float, to_s: float, type_: str) -> set[int]:
@@ -208,7 +224,7 @@ def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
 @pytest.mark.conformance
 def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
-    monkeypatch.setattr(lifecycle, "repeated", lambda *_: [])
+    monkeypatch.setattr(lifecycle, "first_difference", lambda *_: 0)
     report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert report["verdict"] == "unknown"
     assert "in a fresh JVM, it differs from event 0 on" in json.dumps(report["gaps"])
