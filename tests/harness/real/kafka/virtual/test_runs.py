@@ -201,6 +201,7 @@ def test_a_seed_has_one_history_whatever_ran_before_it(
 @pytest.mark.conformance
 def test_faults_hit_clients_and_a_blocked_partition_stops_no_other(fencepost: Command) -> None:
     faults = ("kill client 0 at 8s for 2s", "pause client 1 at 8s for 2s", "pause leader orders-0 at 12s for 5s")
+    faults += ("pause brokers at 7800ms for 300ms",)  # so that the kill meets an open request
     # With acks=all, every partition would wait for the paused broker.
     options = "--producer-property", "acks=1", *(word for fault in faults for word in ("--fault", fault))
     report, events = run(fencepost, *release("4.2.0"), *options)
