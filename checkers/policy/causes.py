@@ -71,7 +71,7 @@ PRODUCER_EXPIRED = Reason(
     "A partition forgot an epoch, a sequence or a verification after `producer.id.expiration.ms`.",
     is_by_design=True,
 )
-EXPIRED = Reason("expired", "the records had expired", "Retention or DeleteRecords had deleted the rule's records.")
+EXPIRED = Reason("expired", "the records had expired", "Retention had deleted the records that the rule rests on.")
 STARTED_OVER = Reason(
     "started-over",
     "a leader had skipped expired batches",

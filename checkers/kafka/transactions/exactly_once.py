@@ -193,7 +193,7 @@ class ExactlyOnce(TransactionChecker):
         ]
         deleted = self._with_deleted_output(partition, transactions)
         for unknown in [one for one in skipped if one[0] in deleted]:
-            self.skip(EXACTLY_ONCE, causes.EXPIRED)
+            self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
             skipped.remove(unknown)
         more = f", like {len(skipped) - 1} more" if len(skipped) > 1 else ""
         for offset, record in skipped:

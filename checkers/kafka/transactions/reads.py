@@ -33,7 +33,7 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.log_starts import LogStarts
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC, EXPIRED
+from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
@@ -223,7 +223,7 @@ class TransactionReads(TransactionChecker):
                 if not starts.may_have_removed(sent, offset, final.call.completion):
                     return True
                 if starts.was_deleted(transaction.completion, offset, final.start):
-                    self.withdraw(ATOMICITY, EXPIRED)
+                    self.withdraw(ATOMICITY, NOT_OBSERVED)  # no read can show it any more
                     return False
         self._unchecked.append(record)
         return False

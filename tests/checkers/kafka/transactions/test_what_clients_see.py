@@ -181,7 +181,7 @@ def test_a_deleted_output_explains_only_its_own_input(committed, verdict):
     history.final_read("out-0", {1: "o1"}, start=1)
     history.call("final-offsets", "g", {}, {"offsets": {"in-0": committed}})
     result = result_of(REAL, history.events, ExactlyOnce)
-    assert (result.verdict, result.unchecked) == (verdict, {("ExactlyOnceTransform", "expired"): 1})
+    assert (result.verdict, result.unchecked) == (verdict, {("ExactlyOnceTransform", "not-observed"): 1})
 
 
 @pytest.mark.parametrize(("outcome", "committed", "is_tested"), [("fail", -1, False), ("ok", 1, True)])
