@@ -60,7 +60,8 @@ def first_difference(one: Sequence[str], other: Sequence[str]) -> Difference | N
     in_step = 0  # the number of lines until the locks first differ
     for index, (own, others) in enumerate(zip_longest(one, other)):
         if own == others:
-            in_step += in_step == index
+            if in_step == index:
+                in_step += 1
         elif not (own and others) or own.rsplit("\t", 2)[0] != others.rsplit("\t", 2)[0]:
             outputs = Output.of(own) if own else None, Output.of(others) if others else None
             earlier = Output.of(one[in_step - 1]).stalls if in_step else 0
