@@ -96,7 +96,8 @@ def high_watermark(history_index: HistoryIndex, event: ev.HighWatermark) -> Iter
     for member in dict.fromkeys(members):
         if missing := _missing_records(logs.of(member), own):
             where = f"the controller's ISR {list(isr)}" if member in isr else pending
-            view = "" if member in own_isr else f"; the leader's own ISR was {own_isr}"
+            # Whole Kafka does not report a leader's own ISR, so it is empty there.
+            view = f"; the leader's own ISR was {own_isr}" if own_isr and member not in own_isr else ""
             yield Remark(CONTRARY, f"{history_index.names(member)}, a member of {where}, {missing}{view}", proposal)
     if len(own_isr) < (event.min_isr or 0):
         yield Remark(UNUSUAL, f"its ISR {own_isr} was smaller than min.insync.replicas={event.min_isr}")

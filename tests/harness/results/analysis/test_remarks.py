@@ -1,4 +1,4 @@
-"""Remarks about what stalls: a high watermark, and a decided transaction under a new coordinator."""
+"""Remarks about a high watermark, and about a decided transaction under a new coordinator."""
 
 from typing import Any
 
@@ -29,6 +29,20 @@ def test_a_stalled_high_watermark_is_compared_with_replicas_outside_the_isr(comm
     add(commit_us, "high-watermark", 1, role="leader", high_watermark=1, isr=[1], maximal_isr=[1], min_isr=1)
     for words in ("min.insync.replicas=1", "the log end of broker 2, which was outside the ISR"):
         assert (words in _remarks(recorder, 2)) == (commit_us > 1_000_000)
+
+
+@pytest.mark.parametrize("isr", [[1], []])
+def test_a_leaders_own_isr_is_named_only_if_it_is_reported(isr: list[int]) -> None:
+    recorder = Recorder()
+
+    def add(f: str, node: int, **value: Any) -> None:
+        recorder.observe(0, f, node, "orders-0", {"topic_id": "orders@1", **value}, None, {"leader_epoch": 0})
+
+    add("follower-start", 2, leader=1, end_offset=0, high_watermark=0)
+    add("log-append", 1, role="leader", base_offset=0, records=["a"])
+    add("high-watermark", 1, role="leader", high_watermark=1, isr=isr, maximal_isr=[1, 2])
+    assert "broker 2, a member of" in _remarks(recorder, 2)
+    assert ("the leader's own ISR was" in _remarks(recorder, 2)) == bool(isr)
 
 
 @pytest.mark.parametrize(
