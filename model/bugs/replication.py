@@ -360,11 +360,10 @@ BUGS: tuple[KnownBug, ...] = (
         "zk",
         "At the end of a reassignment, the leader ignores departing ISR members. It commits without them, and a "
         "controller that takes over at that moment can elect one.",
-        "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9, from reading "
-        "the source",
+        "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
-        releases=Affected(first="2.4", read=("3.9",)),
+        releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit, in virtual time; no record was lost"),
         harm="a controller failover during a reassignment loses acknowledged records",
     ),
     KnownBug(
