@@ -3,7 +3,6 @@
 From the bottom up:
 
 - `system`: Linux namespaces, signals, and waits with a time limit.
-- `java`: finds Java and fetches the servers' jars.
 - `network`: links between hosts that can be cut, delayed and reset.
 - `hosts`: a host has an address, a disk, a wall clock and one server process. A `Sandbox` holds all hosts.
 - `run`: `RealCluster`, into which the nemesis injects faults, and the life cycle of one run.

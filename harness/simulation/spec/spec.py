@@ -92,7 +92,7 @@ class RunSpec:
     producer_properties, consumer_properties: the settings of current clients. If given, all producers use them.
     bugs: the ids of the enabled known bugs.
     workload, faults: lists as stored in `spec.json`, or None to generate them from the seed.
-    excuses: False turns losses by design into violations (`--no-excuses`).
+    excuses: False turns losses by design into violations (`--strict`).
     steady: every latency is its minimum instead of random. Shrinking sets this if the failure remains.
     sources: the origin of each of `properties` and `producer_properties`: a file and line, or an option.
     draw_from: the kinds of fault to generate, as in `--faults`. Not stored, because the schedule is.
