@@ -19,8 +19,8 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
+from fencepost.harness.engines.kafka.jvms import with_programs
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.real.kafka.virtual.jvms import with_programs
 
 _PR_SET_CHILD_SUBREAPER = 36
 

@@ -15,10 +15,10 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+from fencepost.harness.engines.kafka.jvms import close_kept_jvm
+from fencepost.harness.engines.kafka.stored import StoredVirtualRun, stored_run
+from fencepost.harness.engines.kafka.target import VirtualTarget
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.real.kafka.virtual.jvms import close_kept_jvm
-from fencepost.harness.real.kafka.virtual.stored import StoredVirtualRun, stored_run
-from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.real.run.lifecycle import RunRequest, real_run
 from fencepost.histories.vocabulary import FinalOffsets
 

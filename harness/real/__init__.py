@@ -7,8 +7,7 @@ From the bottom up:
 - `hosts`: a host has an address, a disk, a wall clock and one server process. A `Sandbox` holds all hosts.
 - `run`: `RealCluster`, into which the nemesis injects faults, and the life cycle of one run.
 - `zookeeper` and `kafka`: the servers and clients of each system.
-  `kafka.virtual` runs Kafka inside one JVM instead, in virtual time.
-- `campaign`: many runs. `conform`: a stored run beside the model.
+- `conform`: a stored run beside the model.
 
 To start three servers and a client:
 

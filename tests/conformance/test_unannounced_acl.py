@@ -8,9 +8,9 @@ import pytest
 from command_line import in_process
 from prerequisites import providing
 
+from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.pace import Pace
-from fencepost.harness.real.kafka.virtual import jvms
 from fencepost.harness.simulation.schedules import virtual_obstacles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK

@@ -175,7 +175,7 @@ def _of_whole_kafka(run: Path) -> tuple[dict[str, Any], bool] | None:
 
     if not is_of_real_servers(run):
         return None
-    from fencepost.harness.real.kafka.virtual.stored import stored_run
+    from fencepost.harness.engines.kafka.stored import stored_run
 
     if (stored := stored_run(run)) is None:
         return None

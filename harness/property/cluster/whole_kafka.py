@@ -11,6 +11,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from fencepost.checkers.core.verdict import VALID
+from fencepost.harness.engines.kafka.from_spec import setup_of
+from fencepost.harness.engines.kafka.setup import WRITTEN, VirtualSetup
+from fencepost.harness.engines.kafka.stored import read_stored
+from fencepost.harness.engines.kafka.target import VirtualTarget
 from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.java.distributions import kafka_class_path
 from fencepost.harness.property.cluster.failed_runs import is_shown, stored_name
@@ -29,10 +33,6 @@ from fencepost.harness.property.examples import note_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import ClientOperation
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.real.kafka.virtual.from_spec import setup_of
-from fencepost.harness.real.kafka.virtual.setup import WRITTEN, VirtualSetup
-from fencepost.harness.real.kafka.virtual.stored import read_stored
-from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.real.run.execution import RealRunResult
 from fencepost.harness.real.run.lifecycle import RunRequest, real_run
 from fencepost.harness.real.run.spec import VIRTUAL_TIME

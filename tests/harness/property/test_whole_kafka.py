@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from prerequisites import providing
 
 from fencepost.checkers.core.verdict import INVALID
+from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
-from fencepost.harness.real.kafka.virtual import jvms
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.schedules.virtual_obstacles import fault_obstacles
 from fencepost.histories.errors import InputError

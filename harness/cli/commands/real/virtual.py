@@ -16,22 +16,22 @@ from fencepost.harness.cli.commands.real.patch import with_given_code
 from fencepost.harness.cli.commands.real.servers import RealKafkaOptions, class_path_for, described_cluster
 from fencepost.harness.cli.commands.real.written import Origin, WrittenSchedule, as_simulated, some_of, written_schedule
 from fencepost.harness.cli.options import refuse
+from fencepost.harness.engines.kafka.confirmation import with_best_seed
+from fencepost.harness.engines.kafka.following import following
+from fencepost.harness.engines.kafka.from_spec import setup_of
+from fencepost.harness.engines.kafka.generation import DURATION_US
+from fencepost.harness.engines.kafka.patched import PatchedTarget
+from fencepost.harness.engines.kafka.settings import (
+    client_settings,
+    ignored_among,
+)
+from fencepost.harness.engines.kafka.setup import PLAIN, TRANSACTIONS, WRITTEN, VirtualSetup
+from fencepost.harness.engines.kafka.stored import stored_run
+from fencepost.harness.engines.kafka.target import VirtualTarget
 from fencepost.harness.java.class_paths import is_before, release_of
 from fencepost.harness.jvm.jdk import find_jdk
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
 from fencepost.harness.real.kafka.servers import generator_config, settings_for, without_host_settings
-from fencepost.harness.real.kafka.virtual.confirmation import with_best_seed
-from fencepost.harness.real.kafka.virtual.following import following
-from fencepost.harness.real.kafka.virtual.from_spec import setup_of
-from fencepost.harness.real.kafka.virtual.generation import DURATION_US
-from fencepost.harness.real.kafka.virtual.patched import PatchedTarget
-from fencepost.harness.real.kafka.virtual.settings import (
-    client_settings,
-    ignored_among,
-)
-from fencepost.harness.real.kafka.virtual.setup import PLAIN, TRANSACTIONS, WRITTEN, VirtualSetup
-from fencepost.harness.real.kafka.virtual.stored import stored_run
-from fencepost.harness.real.kafka.virtual.target import VirtualTarget
 from fencepost.harness.real.run.lifecycle import RunRequest
 from fencepost.harness.real.run.redaction import public
 from fencepost.harness.results.runs.on_real_brokers import (

@@ -26,8 +26,8 @@ from fencepost.harness.runtime.signals import interruptible
 from fencepost.histories.errors import EXIT_CODES, InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.real.kafka.virtual.stored import StoredVirtualRun
-    from fencepost.harness.real.kafka.virtual.target import VirtualTarget
+    from fencepost.harness.engines.kafka.stored import StoredVirtualRun
+    from fencepost.harness.engines.kafka.target import VirtualTarget
     from fencepost.harness.real.run.lifecycle import RunRequest
 
 _OF_OTHER_RUNS = ("plugins", "kafka_parts", "pdb", "java_debugger")
@@ -38,7 +38,7 @@ def run_of_whole_kafka(run_dir: Path) -> "StoredVirtualRun | None":
     """Return the run if it is one. Raises InputError, also for an option that does not fit its kind."""
     stored = None
     if replays.is_of_real_servers(run_dir):
-        from fencepost.harness.real.kafka.virtual.stored import stored_run
+        from fencepost.harness.engines.kafka.stored import stored_run
 
         stored = stored_run(run_dir)
     if stored is None:
@@ -69,8 +69,8 @@ def _code_of(stored: "StoredVirtualRun", run_dir: Path, options: CodeOptions) ->
 
 def _target_of(stored: "StoredVirtualRun", run_dir: Path, home: Path | None, code: KafkaCode | None) -> "partial[Any]":
     """A stored run may be someone else's, so it never chooses a folder whose code is executed."""
-    from fencepost.harness.real.kafka.virtual.patched import PatchedTarget
-    from fencepost.harness.real.kafka.virtual.target import VirtualTarget
+    from fencepost.harness.engines.kafka.patched import PatchedTarget
+    from fencepost.harness.engines.kafka.target import VirtualTarget
 
     setup = stored.setup
     if code is not None:
@@ -162,9 +162,9 @@ def shrink_whole_kafka(
     verbose: bool,
 ) -> int:
     """Remove the faults and operations that the failure does not need, one run at a time. Return the exit code."""
-    from fencepost.harness.real.campaign.one_run import RealJob
-    from fencepost.harness.real.campaign.shrinking import reducer_of_faults
-    from fencepost.harness.real.kafka.virtual.shrinking import OperationsReducer, with_only
+    from fencepost.harness.engines.kafka.shrinking import OperationsReducer, with_only
+    from fencepost.harness.search.real_time.one_run import RealJob
+    from fencepost.harness.search.real_time.shrinking import reducer_of_faults
 
     loaded, spec = load_run(run_dir), stored.spec
     broken = [one.rule for one in explained_first(loaded.report.violations)] if loaded.verdict == "invalid" else []

@@ -1,0 +1,1 @@
+"""The engines that perform a `RunSpec`."""

@@ -1,0 +1,188 @@
+"""All clients of a run in virtual time. Each is a process of its own, so the faults of processes hit it too.
+
+A written workload has one lane for each queue of a client, which keeps its order. In a generated one, a client has a
+lane for its consumer and its transactions, one for administration, and one for the writes to each partition. So a
+blocked operation stops no other writes. Everything is read back when the lanes have finished and the cluster has
+recovered.
+"""
+
+from collections.abc import Sequence
+
+from fencepost.harness.engines.kafka.client_process import ClientProcess
+from fencepost.harness.engines.kafka.cluster import VirtualCluster
+from fencepost.harness.engines.kafka.following import Creation
+from fencepost.harness.engines.kafka.lanes import Lane
+from fencepost.harness.engines.kafka.setup import WRITTEN, VirtualSetup
+from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.simulation.execution.further_reads import outdated_reads
+from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import partitions_of
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.text.durations import seconds
+from fencepost.histories.transaction_steps import SendPositions
+from fencepost.histories.workload import Op
+from fencepost.model.client.classification import FINAL_READS
+from fencepost.model.client.operation import READ_COMMITTED
+
+_OF_CONSUMER = ("poll", "subscribe", "unsubscribe", "commit-offsets", "init-transactions", "txn")
+_OF_READS = ("f", "key", "topic", "partition", "group", "partitions", "isolation_level")
+_PARTITIONS = partitions_of(TOPICS)
+#: The lanes of a client. Those of `_PARTITIONS` follow, and then those of the named queues.
+_MAIN, _ADMINISTRATION, _READS, _OTHER_TOPICS = range(4)
+_LANES = 4 + len(_PARTITIONS)
+_CHECK_US = 250_000
+#: An internal topic is created so long before the simulation had it, by this lane of the operators.
+_AHEAD_US, _OF_INTERNAL_TOPICS = 150_000, 0
+#: A write with acks=0 or acks=1 that has just ended gets this long to reach the high watermark.
+_SETTLING_US = 1_000_000
+
+
+class VirtualClients:
+    """Implements `run.execution.Clients`."""
+
+    def __init__(self, cluster: VirtualCluster, spec: RealRunSpec, operations: Sequence[Op]) -> None:
+        self._cluster, self._clock, self._spec = cluster, cluster.clock, spec
+        self._is_written = cluster.setup.workload == WRITTEN
+        self._operations = sorted(operations, key=lambda operation: operation.at_us)
+        timeouts_us = (cluster.setup.config.producer.transaction_timeout_us, *(one.timeout_us for one in operations))
+        self._processes = [ClientProcess(cluster, cluster.host(node), max(timeouts_us)) for node in cluster.client_ids]
+        self._lanes: dict[tuple[int, int], Lane] = {}
+        self._queues = sorted({operation.queue for operation in operations if operation.queue})
+        self._reads: list[Op] = []
+        self._has_read = False
+        self.have_ended = False
+
+    def prepare(self) -> None:
+        for node in self._cluster.client_ids:
+            self._cluster.start_node(node)
+
+    def start(self) -> None:
+        by_lane: dict[Lane, list[Op]] = {}
+        for operation in self._operations:
+            if self._is_written and operation.f in FINAL_READS and operation.at_us >= self._spec.duration_us:
+                self._reads.append(_as_simulated(operation) | Op(insist=True))
+            elif self._is_written or operation.queue:
+                kind = _LANES + self._queues.index(operation.queue) if operation.queue else _MAIN
+                by_lane.setdefault(self._lane(operation.client, kind), []).append(_as_simulated(operation))
+            elif is_final_read(operation) or operation.f in FINAL_READS:
+                self._reads.append(operation)
+            else:
+                by_lane.setdefault(self._lane(operation.client, _lane_of(operation)), []).append(operation)
+        for lane, operations in by_lane.items():
+            lane.add(operations)
+        if (followed := self._cluster.setup.followed) is not None:
+            # A broker would make these requests, so they are no operations of the history.
+            creations = [_creation_of(topic, self._cluster.setup) for topic in followed.internal_topics]
+            self._cluster.operators_process.new_lane(_OF_INTERNAL_TOPICS, 1, is_recorded=False).add(creations)
+
+    def _lane(self, client: int, kind: int) -> Lane:
+        """A process id tells its client, as in the simulation: it is the remainder by the number of clients."""
+        clients = len(self._processes)
+        if (client, kind) not in self._lanes:
+            step = (_LANES + len(self._queues)) * clients
+            self._lanes[client, kind] = self._processes[client].new_lane(kind * clients + client, step)
+        return self._lanes[client, kind]
+
+    # --- the final reads ----------------------------------------------------------------------------------------------
+
+    def begin_recovery(self) -> None:
+        self._await_recovery(self._clock.now_us + self._cluster.setup.recovery_us // 2)
+
+    @property
+    def _are_idle(self) -> bool:
+        """A write to a deleted topic takes its whole timeout, and nobody waits for that."""
+        return all(lane.is_idle for (_, kind), lane in self._lanes.items() if kind != _OTHER_TOPICS)
+
+    def _await_recovery(self, overdue_us: int) -> None:
+        if (self._are_idle and may_read_back(self._cluster)) or self._clock.now_us >= overdue_us:
+            self._clock.schedule(_SETTLING_US, self._read_back)
+        else:
+            self._clock.schedule(_CHECK_US, self._await_recovery, overdue_us)
+
+    def _read_back(self) -> None:
+        if self._is_written or self._queues:
+            readable = self._readable()
+            self._reads = [one for one in self._reads if self._is_due(one, readable)]
+            self._reads += self._further_reads()
+        self._read(self._reads)
+
+    def _read(self, reads: Sequence[Op]) -> None:
+        for read in reads:
+            self._lane(read.client, _READS).add([read])
+        self._clock.schedule(_CHECK_US, self._await_reads)
+
+    def _await_reads(self) -> None:
+        """Repeat the reads once if they began while a client was still writing."""
+        if not self._are_idle:
+            self._clock.schedule(_CHECK_US, self._await_reads)
+        elif self._has_read:
+            self.have_ended = True
+        else:
+            self._has_read, earlier = True, self._reads
+            further = self._further_reads() if self._is_written or self._queues else []
+            self._read([*outdated_reads(earlier, self._cluster.recorder.events), *further])
+
+    def _is_due(self, read: Op, readable: Sequence[str]) -> bool:
+        """A written workload may have deleted a topic that it reads in the end."""
+        return not (self._is_written and read.topic) or f"{read.topic}-{read.partition}" in readable
+
+    def _listed(self) -> list[str]:
+        return sorted({key for keys in self._cluster.observer.listed.values() for key in keys})
+
+    def _readable(self) -> list[str]:
+        """Return the partitions that exist, and that no lasting fault has taken away."""
+        cluster, has_lasting = self._cluster, any(fault.remains for fault in self._spec.schedule)
+        lost = [node for node in cluster.brokers if has_lasting and not cluster.is_working(node)]
+        return [key for key in self._listed() if cluster.observer.leaders.get(key) not in lost]
+
+    def _further_reads(self) -> list[Op]:
+        """Return the reads of all that was written, unless the run has them already."""
+        level = READ_COMMITTED if any(operation.f == "txn" for operation in self._operations) else None
+        events, listed, readable = self._cluster.recorder.events, self._listed(), self._readable()
+        reads = (read | Op(insist=True) for read in reads_of_written(events, listed, readable, level))
+        planned = [one.only(*_OF_READS) for one in self._reads]
+        return [read for read in reads if read.only(*_OF_READS) not in planned]
+
+    # --- the end ------------------------------------------------------------------------------------------------------
+
+    def stop(self, limit_s: float) -> list[str]:
+        for lane in self._lanes.values():
+            lane.is_abandoned = True
+        for process in self._processes:
+            process.host.kill()
+        self._cluster.forget(self._cluster.client_ids)
+        unbegun = [one for (_, kind), lane in self._lanes.items() if kind != _READS for one in lane.unbegun]
+        if not self._is_written or not unbegun or self._cluster.doubts:
+            return []
+        first = unbegun[0]
+        return [f"client {first.client} never began its {first.f} of {seconds(first.at_us)}, because it was still busy"]
+
+    def afterwards(self) -> None:
+        self._cluster.observer.send_stale_requests()
+
+
+def _creation_of(creation: Creation, setup: VirtualSetup) -> Op:
+    """Return the request for an internal topic, with the settings that a broker gives it."""
+    configs = {"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"}
+    if creation.topic == TRANSACTIONS_TOPIC:
+        configs["compression.type"], configs["unclean.leader.election.enable"] = "uncompressed", "false"
+        configs["min.insync.replicas"] = setup.servers["transaction.state.log.min.isr"]
+    at_us = max(0, creation.at_us - _AHEAD_US)
+    return Op("create-topic", at_us=at_us, key=creation.topic, assignments=creation.assignments, configs=configs)
+
+
+def _lane_of(operation: Op) -> int:
+    if operation.f != "produce":
+        return _MAIN if operation.f in _OF_CONSUMER else _ADMINISTRATION
+    partition = operation.topic, operation.partition
+    return _OTHER_TOPICS + (1 + _PARTITIONS.index(partition) if partition in _PARTITIONS else 0)
+
+
+def _as_simulated(operation: Op) -> Op:
+    """A simulated consumer joins its group before it polls, and a simulated transaction sends its offsets last."""
+    if operation.f in ("fetch-offsets", "final-offsets") and operation.require_stable is None:
+        operation |= Op(require_stable=True)
+    if operation.f == "txn" and operation.group and SendPositions() not in operation.steps:
+        operation |= Op(steps=[*operation.steps, SendPositions()])
+    return operation | Op(awaited=[]) if operation.f in ("poll", "txn") else operation

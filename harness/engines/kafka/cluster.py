@@ -1,0 +1,221 @@
+"""A Kafka cluster inside the JVM: KRaft nodes, or brokers with a ZooKeeper ensemble."""
+
+from collections import deque
+from collections.abc import Callable, Container, Sequence
+from functools import partial
+from typing import Any
+
+from fencepost.checkers.kafka.recovery.committed_state import unrecovered
+from fencepost.checkers.state.event_index import EventIndex
+from fencepost.harness.engines.kafka.client_process import ClientProcess
+from fencepost.harness.engines.kafka.evidence.collector import TAP_HOST, EvidenceCollector
+from fencepost.harness.engines.kafka.members import MemberCluster
+from fencepost.harness.engines.kafka.observer import CONTROLLER_READER_HOST, OBSERVER_HOST, VirtualObserver
+from fencepost.harness.engines.kafka.points import Hook, Points, SentMessage
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.java.class_paths import jar_of
+from fencepost.harness.jvm.virtual_jvm import Syncing, VirtualJvm
+from fencepost.harness.real.hosts.server_host import ServerError
+from fencepost.harness.real.kafka import servers
+from fencepost.harness.real.kafka.observation.cluster import goal_holds
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.real.zookeeper import servers as zookeeper
+from fencepost.harness.simulation.schedules.virtual_obstacles import unsupported_in
+from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.header import OPERATORS_PROCESS
+from fencepost.histories.vocabulary import UnregisterBroker
+from fencepost.histories.workload import Op
+
+_OPERATORS_HOST, _FORMATTING_HOST = 65_003, 65_004
+_START_US = 120_000_000
+#: The settings in the sample that comes with ZooKeeper, and smaller steps in which its log grows.
+_ZOOKEEPER = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5", "preAllocSize": "1024"}
+
+
+class VirtualCluster(MemberCluster):
+    """The servers start through their own main classes, as Kafka's scripts start them."""
+
+    def __init__(self, setup: VirtualSetup, jvm: VirtualJvm, class_path: str, has_evidence: bool = True) -> None:
+        super().__init__(setup, jvm)
+        self._unsupported = unsupported_in(setup.mode)
+        self.seed_of_faults = None if setup.followed is None else setup.followed.seed
+        self.observer = VirtualObserver(self)
+        if has_evidence:
+            schemas = MetadataSchemas(jar_of(class_path, "kafka-metadata"))
+            self.evidence = EvidenceCollector(self.recorder, schemas, self.controllers, self.zookeepers, self._voter)
+            self.listeners[TAP_HOST] = self.evidence.take_message
+            self.evidence.watch(jvm)
+        self.points = Points(self)
+        self.operators_process = ClientProcess(self, self.host(_OPERATORS_HOST))
+        self._operators = self.operators_process.new_lane(OPERATORS_PROCESS, 1)
+        self._operators.on_end = self._settle_request
+        #: For each request of the operators, the index of its fault's event, or None if it undoes a fault.
+        self._requests: deque[int | None] = deque()
+        #: The brokers whose unregistration was under way when its fault ended.
+        self._unregistered_late: set[int] = set()
+
+    # --- the start ----------------------------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        nodes = list(dict.fromkeys((*self.controllers, *self.brokers)))
+        self.start_program(OBSERVER_HOST)
+        self.start_program(_OPERATORS_HOST)
+        if self.zookeepers:
+            self._start_ensemble()
+        else:
+            self._format()
+        followed = self.setup.followed
+        first, hits_start = (None, False) if followed is None else (followed.controller, followed.hits_start)
+        if hits_start and len(self.controllers) < 2:
+            first = None  # it would be active before the faults begin
+        if self.doubts:
+            return
+        for node in sorted(nodes, key=lambda node: node != first):
+            self._install(node)
+            self.start_node(node)
+            if node == first:  # it asks for votes, or claims /controller, before the others do
+                self.clock.wait_for(lambda: False, 2 * self.setup.config.kafka.controller_quorum_election_timeout_us)
+        if not hits_start:
+            observer, brokers = self.observer, len(self.brokers)
+            self._await(nodes, lambda node: node not in self.brokers or observer.known_brokers.get(node) == brokers)
+            self._await(nodes, lambda _: observer.controller is not None)
+        for node in (*nodes, *self.zookeepers):
+            self.clock.jvm.write_back(node)
+
+    def _voter(self, node: int) -> tuple[int, str, str]:
+        """Return a controller's id, directory id and host, as a voter set has them."""
+        return node, self.directory_of(node), self.host(node).address
+
+    def _start_ensemble(self) -> None:
+        zookeeper.write_files([self.host(node) for node in self.zookeepers], _ZOOKEEPER, self.setup.zookeeper)
+        for node in self.zookeepers:
+            self.start_node(node)
+        self._await(self.zookeepers, lambda node: self.observer.zookeeper_states.get(node) not in (None, "looking"))
+        self.host(CONTROLLER_READER_HOST).start(["fencepost.kafka.ControllerReader", self._connect_string])
+
+    def _format(self) -> None:
+        host = self.host(_FORMATTING_HOST)
+        host.start(self._format_command(host.disk.folder / "storage"))
+        self.clock.wait_for(lambda: not host.is_running, _START_US)
+        if self.doubts:
+            return
+        if host.exit_code != 0:
+            raise servers.refused_settings("\n".join(line for _, line in self.clock.jvm.log_of(host.node_id)))
+
+    def _await(self, nodes: Sequence[int], is_ready: Callable[[int], bool]) -> None:
+        """Wait until each node is ready. Raises ServerError if one exits, or takes too long."""
+
+        def exited() -> list[int]:
+            return [node for node in nodes if not self.is_running(node)]
+
+        self.clock.wait_for(lambda: self.doubts or exited() or all(map(is_ready, nodes)), _START_US)
+        if self.doubts:
+            return
+        if failed := exited():
+            raise ServerError(f"server {failed[0]} has exited", self.host(failed[0]))
+        if late := [node for node in nodes if not is_ready(node)]:
+            raise ServerError(f"server {late[0]} is not ready after {_START_US // 1_000_000} s", self.host(late[0]))
+
+    def command(self, node_id: int) -> Sequence[str]:
+        if node_id in self.programs:
+            return self.programs[node_id].command()
+        folder = self.host(node_id).disk.folder
+        if node_id in self.zookeepers:
+            return [zookeeper.MAIN_CLASS, str(folder / zookeeper.CONFIGURATION_FILE)]
+        return [servers.MAIN_CLASS, str(folder / servers.SERVER_PROPERTIES)]
+
+    def start_node(self, node_id: int) -> None:
+        was_running = self.is_running(node_id)
+        super().start_node(node_id)
+        if node_id in self.programs and not was_running:
+            self.programs[node_id].has_started()
+
+    # --- what is observed ---------------------------------------------------------------------------------------------
+
+    def begin_observing(self) -> None:
+        """Do nothing: the observer has polled since the start."""
+
+    def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
+        if self.evidence is None:
+            return super()._shows_recovery(events, removed)
+        metadata = self.evidence.metadata
+        is_out_of_service = any(unrecovered(metadata, events, self.brokers, bool(self.zookeepers)))
+        return not is_out_of_service and super()._shows_recovery(events, metadata.removed)
+
+    def roles(self) -> dict[str, list[int]]:
+        if not self.zookeepers:
+            return super().roles()
+        leading = [node for node, state in sorted(self.observer.zookeeper_states.items()) if state == "leading"]
+        return {"active-controller": super().roles()["active-controller"], "zookeeper-leader": leading}
+
+    def describe(self) -> dict[str, Any]:
+        """Return the hash of all that was sent, so that the history's digest covers it."""
+        return {"nodes": {}, "network_digest": self.clock.jvm.digest}
+
+    # --- faults -------------------------------------------------------------------------------------------------------
+
+    def cannot(self, kind: str, node_id: int | None) -> str | None:
+        if node_id not in (None, *self.controllers, *self.brokers, *self.zookeepers, *self.client_ids):
+            return f"the cluster has no node {node_id}"
+        if node_id in self.client_ids and kind in kinds_with(Trait.DELAYS_FSYNC):
+            return "a client has no disk"
+        return self._unsupported.get(kind)
+
+    def on_point(self, hook: Callable[[str, int], None] | None) -> None:
+        self.points.await_failpoints(hook)
+
+    def on_general_points(self, points: Sequence[str], hook: Hook) -> None:
+        self.points.await_general(points, hook)
+
+    def sync_reached(self, sync: Syncing) -> None:
+        self.points.take_sync(sync)
+
+    def hold_socket(self, socket: SentMessage) -> bool:
+        return self.points.hold(socket)
+
+    def release_socket(self, socket: SentMessage) -> None:
+        self.points.release(socket)
+
+    def reset_socket(self, socket: SentMessage) -> bool:
+        return self.points.reset(socket)
+
+    def delete_controller(self) -> bool:
+        return self.observer.delete_controller()
+
+    def administer(self, operation: Op) -> None:
+        """Queue an operator's request. Its fault counts as injected once it has succeeded, or if its goal holds."""
+        fault = self.recorder.fault_under_way
+        if fault is not None:
+            self.recorder.amend_fault(fault, "the request was not answered before the run ended")
+        self._requests.append(fault)
+        self._operators.add([operation | Op(at_us=self.now_us, insist=operation.retry)])
+
+    def withdraw(self, operation: Op) -> None:
+        def is_meant(one: Op) -> bool:
+            return one.only(*vars(operation)) == operation
+
+        for position in reversed(self._operators.withdraw(is_meant)):
+            if (fault := self._requests[position]) is not None:
+                self.recorder.amend_fault(fault, "the fault ended before its request was answered")
+            del self._requests[position]
+        if operation.f == UnregisterBroker.F and self._operators.has(is_meant):
+            self._unregistered_late.add(int(operation.key or 0))
+
+    def _settle_request(self, operation: Op, error: str | None) -> None:
+        if error and goal_holds(operation, error, self.recorder.events):
+            error = None
+        if (fault := self._requests.popleft()) is not None:
+            self.recorder.amend_fault(fault, error and f"the request ended with {error}")
+        # Only a restart lets such a broker register again.
+        if operation.f == UnregisterBroker.F and (broker := int(operation.key or 0)) in self._unregistered_late:
+            self._unregistered_late.remove(broker)
+            self.clock.schedule(0, partial(self._restart, broker))
+
+    def _restart(self, node: int) -> None:
+        if self.is_running(node):
+            self.kill(node)
+            self.start_node(node)
+
+    def restore(self) -> None:
+        self._operators.is_abandoned = True
+        self.host(_OPERATORS_HOST).kill()

@@ -1,0 +1,166 @@
+"""Asks the JVM for its messages and files, and passes each report to the parts of the evidence."""
+
+from base64 import b64decode
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Sequence
+from typing import Any
+
+from fencepost.checkers.state.metadata_view import MetadataView
+from fencepost.harness.engines.kafka.evidence.control_requests import ControlRequests
+from fencepost.harness.engines.kafka.evidence.controllers import ControllerFences, KraftControllers
+from fencepost.harness.engines.kafka.evidence.folders import KAFKA_FILES, LogFolders
+from fencepost.harness.engines.kafka.evidence.groups import Generations
+from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.messages import (
+    FIELDS,
+    ZOOKEEPER_FRAME,
+    Exchange,
+    Moment,
+    Subscription,
+)
+from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
+from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
+from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
+from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
+from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import ZooKeeperSessions
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, VirtualJvm
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+
+#: The tap reports in the name of this host.
+TAP_HOST = 65_020
+_ZOOKEEPER_FILES = r"(.*/)?version-2/log\.[0-9a-f]+"
+_OF_BOTH_MODES = (
+    *(ev.MetadataApplied, ev.MetadataWrite, ev.ControllerClaimed, ev.StaleObeyed, ev.RequestFenced, ev.DiskLost),
+    *(ev.LogOpened, ev.LogAppend, ev.LogTruncate, ev.LogStart, ev.LogReset, ev.LogCompacted, ev.ReplicaStopped),
+    *(ev.LeaderStart, ev.FollowerStart, ev.HighWatermark, ev.IsrProposed, ev.IsrChanged, ev.ProduceAnswered),
+)
+_OF_KRAFT = (
+    *(ev.RaftState, ev.RaftVoteGranted, ev.RaftAppend, ev.RaftTruncate, ev.RaftHighWatermark, ev.RaftLogStart),
+    *(ev.Promise, ev.ControllerRenounced, ev.ControllerRequest, ev.ControllerResponse, ev.BrokerState),
+)
+_OF_ZOOKEEPER = (ev.ZkCommitted, ev.BrokerList, ev.ControlRequest)
+
+
+class EvidenceCollector:
+    """Records what the messages and files of one run show.
+
+    voters, zookeepers: the servers with which the cluster begins. It has only one kind.
+    identity_of: returns a controller's present id, directory id and address.
+    keeps_messages: set it before the servers start, if `trace` will be called.
+    """
+
+    def __init__(
+        self,
+        recorder: RunRecorder,
+        schemas: MetadataSchemas,
+        voters: Sequence[int],
+        zookeepers: Sequence[int],
+        identity_of: Callable[[int], Voter],
+    ) -> None:
+        journal = self._journal = Journal(recorder)
+        self._recorder, self._zookeepers = recorder, zookeepers
+        self.keeps_messages = False
+        self._seen: list[Seen] = []
+        self._quorum = Quorum(journal, schemas, voters, identity_of)
+        self._controllers = KraftControllers(journal, self._quorum)
+        self._ensemble = Ensemble(journal, zookeepers)
+        self._sessions = ZooKeeperSessions(journal, self._ensemble)
+        self._control_requests = ControlRequests(journal, self._ensemble)
+        self._roles = ReplicaRoles(journal)
+        self._folders = LogFolders(journal, self._quorum, self._roles.replicas, self._controllers.follow)
+        self._exchanges: dict[int, Exchange] = {}
+        self._handlers: dict[tuple[str, Moment], list[Callable[[Exchange], Any]]] = {}
+        for apis, moment, handler in self._subscriptions():
+            for api in apis:
+                self._handlers.setdefault((api, moment), []).append(handler)
+
+    def _subscriptions(self) -> list[Subscription]:
+        of_partitions = [*self._roles.subscriptions(), *Generations(self._journal, self._roles).subscriptions()]
+        if self._zookeepers:
+            fences = ControllerFences(self._journal, self._ensemble.is_newest_controller, knows_brokers=False)
+            return [*self._control_requests.subscriptions(), *fences.subscriptions(), *of_partitions]
+        fences = ControllerFences(self._journal, self._quorum.is_newest_leader, knows_brokers=True)
+        of_kraft = [*self._quorum.subscriptions(), *self._controllers.subscriptions()]
+        return [*of_kraft, *fences.subscriptions(), *of_partitions]
+
+    def watch(self, jvm: VirtualJvm) -> None:
+        """Have the JVM report what is needed. Call it before a server starts."""
+        apis = ",".join(dict.fromkeys(api for api, _ in self._handlers))
+        ports = f"{BROKER_PORT},{CONTROLLER_PORT};{CLIENT_PORT}"
+        jvm.tap("fencepost.kafka.EvidenceTap", f"{TAP_HOST};{ports};{apis};{','.join(FIELDS)}")
+        jvm.watch_files(f"{KAFKA_FILES}|{_ZOOKEEPER_FILES}")
+
+    @property
+    def metadata(self) -> MetadataView:
+        """The committed metadata so far."""
+        return self._journal.metadata
+
+    def header(self) -> Header:
+        """Return what the history's header says of the evidence, after the run."""
+        of_mode = _OF_ZOOKEEPER if self._zookeepers else _OF_KRAFT
+        kinds = (*_OF_BOTH_MODES, *of_mode, *([ev.RaftVoters] if self._quorum.is_dynamic else []))
+        refused = dict(sorted(self._journal.refused.items()))
+        return Header(observations=[kind.F for kind in kinds], refused_requests=refused, only_voter_commits_early=True)
+
+    def trace(self, until_us: int, keys: Collection[str]) -> WireTrace:
+        """Return the messages up to a time, for a violation that is about these partitions."""
+        seen = self._seen[: bisect_right(self._seen, until_us, key=lambda one: one.time_us) + 1]
+        return WireTrace(seen, self._recorder.events, self._journal.metadata, keys)
+
+    # --- reports ------------------------------------------------------------------------------------------------------
+
+    def take_message(self, report: Sequence[Any]) -> None:
+        """Take a report of the tap."""
+        moment, number, *body = report
+        if moment == ZOOKEEPER_FRAME:
+            client, server, is_response, frame = body[0]
+            self._sessions.take_frame(number, client, server, is_response, b64decode(frame))
+            return
+        if moment == Moment.REQUEST_WRITTEN:
+            self._exchanges[number] = Exchange(number, *body[0])
+        exchange = self._exchanges[number]
+        if moment == Moment.REQUEST_READ:
+            exchange.read_index = self._journal.next_index
+        elif moment == Moment.RESPONSE_WRITTEN:
+            exchange.response = body[0]
+        elif moment == Moment.RESPONSE_READ:
+            del self._exchanges[number]
+        first = self._journal.next_index
+        for handler in self._handlers.get((exchange.api, moment), ()):
+            handler(exchange)
+        if self.keeps_messages and len(self._seen) < MOST_MOMENTS:
+            self._seen.append(
+                Seen(exchange, Moment(moment), self._recorder.now_us, range(first, self._journal.next_index))
+            )
+
+    def take_file(self, changed: FileChanged) -> None:
+        """Take a change of a file."""
+        if changed.host not in self._zookeepers:
+            self._folders.take(changed)
+        elif "version-2/log." in changed.path:
+            self._ensemble.take_file(changed)
+        if changed.change is FileChange.LOST and not changed.path.endswith(".log"):
+            value = {"lost": f"the bytes from {changed.number:,} on"}
+            self._journal.add(ev.DiskLost, changed.host, changed.path, value)
+
+    # --- what Fencepost does to the nodes -----------------------------------------------------------------------------
+
+    def stop(self, node: int) -> None:
+        """Take note that a process has ended."""
+        for part in (self._controllers, self._ensemble, self._control_requests):
+            part.stop(node)
+        if node in self._quorum.replicas:
+            self._quorum.replicas[node].stop()
+        for (broker, _), replica in self._roles.replicas.items():
+            if broker == node:
+                replica.stop()
+
+    def wipe(self, node: int, within: str) -> None:
+        """Record that a node's files are gone whose paths begin with `within`."""
+        self._folders.wipe(node, within)
+        self._ensemble.forget(node)

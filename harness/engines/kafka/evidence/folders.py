@@ -1,0 +1,137 @@
+"""Finds the log that a changed file belongs to. A partition's folder gets its topic id from `partition.metadata`."""
+
+import re
+import uuid
+from base64 import urlsafe_b64decode
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.state.quorum_log import QUORUM_STATE
+from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.quorum import Quorum, RaftReplica
+from fencepost.harness.engines.kafka.evidence.replica_logs import Partition, Replica
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import is_partition
+
+#: The paths of the files whose content is needed.
+KAFKA_FILES = r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|partition\.metadata\.tmp|quorum-state\.tmp)"
+_TOPIC_ID = re.compile(rb"topic_id: (\S+)")
+
+
+@dataclass(slots=True)
+class _SmallFile:
+    """A file that Kafka writes as `<name>.tmp`, and then renames."""
+
+    content: bytes = b""
+    is_synced: bool = False
+
+
+@dataclass(slots=True)
+class _Folder:
+    """The folder of a log. `early` has the changes of its segments until its topic id is known."""
+
+    replica: Replica | None = None
+    early: list[tuple[FileChange, str, int, bytes]] = field(default_factory=list)
+
+
+class LogFolders:
+    """Passes each change of a file to its log.
+
+    replicas: by broker and partition (`orders-0`). This class fills it.
+    on_election: gets a node whose quorum-state has changed.
+    """
+
+    def __init__(
+        self,
+        journal: Journal,
+        quorum: Quorum,
+        replicas: dict[tuple[int, str], Replica],
+        on_election: Callable[[RaftReplica], None],
+    ) -> None:
+        self._journal, self._quorum, self._replicas, self._on_election = journal, quorum, replicas, on_election
+        self._folders: dict[tuple[int, str], _Folder] = {}
+        #: By the partition's name and its topic id.
+        self._partitions: dict[tuple[str, str], Partition] = {}
+        self._metadata_paths: dict[int, str] = {}
+        #: The temporary files, by node and path.
+        self._small: dict[tuple[int, str], _SmallFile] = {}
+
+    def take(self, changed: FileChanged) -> None:
+        """Take a change of any file of a Kafka server."""
+        node, change = changed.host, changed.change
+        path, _, name = changed.path.rpartition("/")
+        key = path.rpartition("/")[2]
+        if change is FileChange.MOVED and (node, changed.path) in self._folders:
+            self._give_up(node, changed.path)
+        elif not is_partition(key):
+            return
+        elif name.endswith(".tmp"):
+            self._take_small(changed, path, key)
+        elif key == METADATA_LOG:
+            self._metadata_paths[node] = path
+            self._quorum.replica(node).files.take(change, name, changed.number, _data_of(changed))
+        else:
+            folder = self._folders.setdefault((node, path), _Folder())
+            folder.early.append((change, name, changed.number, _data_of(changed)))
+            self._pass_on(folder)
+
+    def _pass_on(self, folder: _Folder) -> None:
+        if folder.replica is not None:
+            for change in folder.early:
+                if change[0] is FileChange.OPENED:
+                    folder.replica.opened()
+                folder.replica.files.take(*change)
+            folder.early.clear()
+
+    def _take_small(self, changed: FileChanged, path: str, key: str) -> None:
+        place = changed.host, changed.path
+        if changed.change is FileChange.OPENED:
+            self._small[place] = _SmallFile()
+        if (small := self._small.get(place)) is None:
+            return
+        if changed.change is FileChange.WRITTEN:
+            small.content, small.is_synced = small.content + changed.data, False
+        elif changed.change is FileChange.SYNCED:
+            small.is_synced = True
+        elif changed.change is FileChange.MOVED and changed.path.endswith(f"{QUORUM_STATE}.tmp"):
+            replica = self._quorum.replica(changed.host)
+            if replica.take_election(small.content, small.is_synced):
+                self._on_election(replica)
+        elif changed.change is FileChange.MOVED and key != METADATA_LOG and (found := _TOPIC_ID.search(small.content)):
+            self._identify(changed.host, path, key, str(uuid.UUID(bytes=urlsafe_b64decode(found[1] + b"=="))))
+
+    def _identify(self, node: int, path: str, key: str, topic_id: str) -> None:
+        folder = self._folders.setdefault((node, path), _Folder())
+        if folder.replica is None:
+            partition = self._partitions.setdefault((key, topic_id), Partition(key, topic_id))
+            folder.replica = self._replicas[node, key] = Replica(self._journal, node, partition)
+            self._pass_on(folder)
+
+    def _give_up(self, node: int, path: str) -> None:
+        """Kafka renames the folder of a log that it deletes."""
+        if (replica := self._folders.pop((node, path)).replica) is not None:
+            replica.deleted()
+            self._replicas.pop((node, replica.partition.key), None)
+
+    def wipe(self, node: int, within: str) -> None:
+        """Record that a node's logs are gone whose paths begin with `within`."""
+        for host, path in list(self._folders):
+            if host == node and path.startswith(within) and (replica := self._folders.pop((host, path)).replica):
+                self._record_wipe(node, replica.partition.name, replica.files.end_offset)
+                self._replicas.pop((node, replica.partition.key), None)
+        if (
+            self._metadata_paths.get(node, "").startswith(within)
+            and (voter := self._quorum.replicas.pop(node, None)) is not None
+        ):
+            self._record_wipe(node, METADATA_LOG, voter.files.end_offset)
+            self._journal.add(ev.DiskLost, node, QUORUM_STATE, {"wiped": True})
+
+    def _record_wipe(self, node: int, key: str, end_offset: int) -> None:
+        self._journal.add(ev.DiskLost, node, key, {"from_offset": 0, "end_offset": end_offset, "wiped": True})
+
+
+def _data_of(changed: FileChanged) -> bytes:
+    """Return the bytes that were written, or the new name within the folder."""
+    return changed.data.rpartition(b"/")[2] if changed.change is FileChange.MOVED else changed.data

@@ -1,0 +1,83 @@
+"""Records the events that the evidence shows, and keeps the committed metadata that they have shown."""
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any, TypeVar, cast
+
+from fencepost.checkers.state.metadata_view import MetadataView
+from fencepost.harness.engines.kafka.evidence.messages import Exchange, StaleEpoch
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+from fencepost.histories.recorder import Recorder
+from fencepost.histories.seen_epochs import FENCING_ERRORS, FencedEpoch
+from fencepost.histories.vocabulary.declaration import Declared
+from fencepost.model.cluster.epoch_witness import stale_obeyed
+
+E = TypeVar("E", bound=Declared)
+
+
+class Journal:
+    """What all parts of the evidence share.
+
+    metadata: the committed metadata so far.
+    refused: the stale requests that were refused, by their `FencedEpoch`.
+    """
+
+    def __init__(self, recorder: Recorder) -> None:
+        self.metadata = MetadataView(Header())
+        self.refused = Counter[str]()
+        self._recorder = recorder
+        self._fenced: set[tuple[object, ...]] = set()
+        #: By topic id, also of topics whose creation is not committed.
+        self._topic_names: dict[str, str] = {}
+
+    @property
+    def next_index(self) -> int:
+        """The index that the next event will have."""
+        return len(self._recorder.events)
+
+    def add(self, kind: type[E], node: int, key: str | None, value: Any, error: str | None = None, **epochs: int) -> E:
+        """Record an observation, and return it."""
+        self._recorder.observe(0, kind.F, node, key, value, error, epochs or None)  # the recorder sets the time
+        return cast(E, self._recorder.events[-1])
+
+    def write(self, node: int, offsets: range, records: Sequence[Any], controller_epoch: int) -> None:
+        """Record what a controller has written, as [offset, type, fields] of each record."""
+        named = [[kind, self._with_topic_name(kind, fields)] for _, kind, fields in records]
+        value = {"base_offset": offsets.start, "end_offset": offsets.stop, "records": named}
+        self.add(ev.MetadataWrite, node, None, value, controller_epoch=controller_epoch)
+
+    def _with_topic_name(self, kind: str, fields: ev.RecordFields) -> ev.RecordFields:
+        """Add `topic_name` for the reader of a report. Unlike the model's, Kafka's topic ids do not contain it."""
+        if kind == "TopicRecord":
+            self._topic_names[fields["topic_id"]] = fields["name"]
+        name = self._topic_names.get(fields.get("topic_id", ""))
+        return fields if name is None else {**fields, "topic_name": name}
+
+    def commit(self, node: int, end_offset: int, records: Sequence[Any], **epochs: int) -> None:
+        """Record committed metadata, as [offset, type, fields] of each record."""
+        named = [[offset, kind, self._with_topic_name(kind, fields)] for offset, kind, fields in records]
+        value = {"end_offset": end_offset, "digest": "", "role": "controller", "records": named}
+        self.metadata.take(self.add(ev.MetadataApplied, node, None, value, None, **epochs))
+
+    def obeyed(self, exchange: Exchange, stale: StaleEpoch) -> None:
+        """Record that a request was accepted in spite of a stale epoch."""
+        value = stale_obeyed(f"{exchange.api}Request", exchange.client, stale.kind, "accepted", stale.seen.event)
+        epochs = {"message_epoch": stale.sent, "seen_epoch": stale.seen.epoch}
+        self.add(ev.StaleObeyed, exchange.server, stale.key, value, None, **epochs)
+
+    def answered(self, exchange: Exchange, error: str | None, key: str | None = None, **epochs: int) -> None:
+        """Take note of a response's error, which may be the refusal of a stale epoch."""
+        if error in FENCING_ERRORS:
+            self.fenced(exchange, FENCING_ERRORS[error], error, key, **epochs)
+
+    def fenced(
+        self, exchange: Exchange, kind: FencedEpoch, error: str | None, key: str | None = None, **epochs: int
+    ) -> None:
+        """Count a refusal of a stale epoch. Of equal ones, only the first is an event."""
+        self.refused[kind.value] += 1
+        refusal = exchange.api, exchange.client, exchange.server, key, *epochs.values()
+        if refusal not in self._fenced:
+            self._fenced.add(refusal)
+            value = {"request": exchange.api, "from": exchange.client}
+            self.add(ev.RequestFenced, exchange.server, key, value, error, **epochs)

@@ -1,0 +1,262 @@
+"""One replica of a partition: what its files show, and the role in which it acts.
+
+Only a leader can write a batch that no replica has had before. So the first copy of a batch shows a leader, and later
+copies show followers.
+"""
+
+import struct
+import zlib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
+from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles
+from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
+from fencepost.harness.wire.codec.batches import CONTROL, TRANSACTIONAL, ClientRecord
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, escaped
+from fencepost.histories.partition_names import topic_of
+from fencepost.histories.vocabulary.declaration import Declared
+
+#: Stands for an offset that a log has skipped, although no compaction has removed it.
+_SKIPPED = "(no record)"
+
+
+@dataclass(slots=True)
+class Partition:
+    """What the replicas of one partition of one topic id share.
+
+    batches: (base offset, leader epoch, checksum) -> the ids of the records that the batch had when it was written.
+    compactors: offset -> a broker that has compacted it away.
+    log_start: the highest log start offset so far, and the broker that has it.
+    led_epochs: those for which there is a `leader-start`.
+    highest_sent: the highest high watermark in any response.
+    """
+
+    key: str
+    topic_id: str
+    batches: dict[tuple[int, int, int], list[str]] = field(default_factory=dict)
+    compactors: dict[int, int] = field(default_factory=dict)
+    log_start: tuple[int, int] = (0, -1)
+    led_epochs: set[int] = field(default_factory=set)
+    highest_sent: int = 0
+
+    @property
+    def name(self) -> str:
+        return identity(self.key, self.topic_id)
+
+
+class Replica:
+    """One broker's replica. Implements `LogListener`.
+
+    role: the event with which its process began the newest role that it has shown.
+    isr, partition_epoch: of a leader, as far as the committed metadata and the controller's responses show them.
+    """
+
+    def __init__(self, journal: Journal, node: int, partition: Partition) -> None:
+        self.node, self.partition = node, partition
+        self.files = LogFiles(self)
+        self.role: ev.LeaderStart | ev.FollowerStart | None = None
+        self.isr: Sequence[int] = ()
+        self.partition_epoch = -1
+        self.watermarks = SentWatermarks()
+        #: The index of the event with which its process has opened the log, or -1.
+        self.opened_index = -1
+        self._journal = journal
+        self._start_offset = 0
+        #: The end of the log in the history. The files' end is beyond it while an append is being recorded.
+        self._end_offset = 0
+
+    @property
+    def epoch(self) -> int:
+        return -1 if self.role is None else self.role.leader_epoch
+
+    def leads(self, epoch: int) -> bool:
+        """Whether its newest role is that of the leader in this epoch."""
+        return isinstance(self.role, ev.LeaderStart) and self.epoch == epoch
+
+    def stop(self) -> None:
+        """Take note that its process has ended."""
+        self.role, self.watermarks, self.opened_index = None, SentWatermarks(), -1
+
+    def record(self, kind: type[Declared], value: dict[str, Any], **epochs: int) -> Any:
+        """Record an event of this replica, and return it."""
+        value = {"topic_id": self.partition.topic_id, **value}
+        return self._journal.add(kind, self.node, self.partition.key, value, None, **epochs)
+
+    def _position(self) -> dict[str, Any]:
+        """Return the log's end, and the least that its high watermark can be."""
+        least = max(self.watermarks.highest or 0, self._start_offset)
+        return {"end_offset": self._end_offset, "high_watermark": min(least, self._end_offset)}
+
+    # --- roles --------------------------------------------------------------------------------------------------------
+
+    def act(self, epoch: int, leader: int) -> None:
+        """Take note that it acts in this epoch, as the leader or as a follower of `leader`."""
+        if epoch <= self.epoch or (state := self._state_in(epoch, is_resumed=leader == self.node)) is None:
+            return
+        epochs = {"leader_epoch": epoch, "partition_epoch": state.partition_epoch}
+        self.isr, self.partition_epoch = state.isr, state.partition_epoch
+        self.watermarks = SentWatermarks()
+        if leader != self.node:
+            self.role = self.record(ev.FollowerStart, {**self._position(), "leader": leader}, **epochs)
+            return
+        self.partition.led_epochs.add(epoch)
+        value = {"isr": list(state.isr), "replicas": list(state.replicas), "epoch_start_offset": self._end_offset}
+        self.role = self.record(ev.LeaderStart, {**self._position(), **value}, **epochs)
+
+    def _state_in(self, epoch: int, is_resumed: bool) -> PartitionMetadata | None:
+        """Return the committed state with which the epoch began, or its last one if a leader resumes it."""
+        states = [
+            one for _, one in self._journal.metadata.states.get(self.partition.name, ()) if one.leader_epoch == epoch
+        ]
+        return states[-1 if is_resumed and epoch in self.partition.led_epochs else 0] if states else None
+
+    # --- the log ------------------------------------------------------------------------------------------------------
+
+    def opened(self) -> None:
+        """Record that a process has opened the log, unless that is known."""
+        if self.opened_index < 0:
+            value = {**self._position(), "log_start_offset": self._start_offset}
+            self.opened_index = self.record(ev.LogOpened, value).index
+
+    def deleted(self) -> None:
+        """Record that the broker has given the replica up."""
+        self.record(ev.ReplicaStopped, {"deleted": True}, leader_epoch=self.epoch)
+
+    def records_at(self, base_offset: int) -> tuple[int, list[str]] | None:
+        """Return the leader epoch and the records of the batch that begins at this offset."""
+        batch = next((one for one in self.files.backwards() if one.base_offset <= base_offset), None)
+        if batch is None or batch.base_offset != base_offset:
+            return None
+        return batch.header.leader_epoch, self.partition.batches[_identity(batch)]
+
+    def appended(self, batches: Sequence[Batch]) -> None:
+        for batch in batches:
+            header, known = batch.header, self.partition.batches
+            is_leader = _identity(batch) not in known or self.leads(header.leader_epoch)
+            if is_leader:
+                self.act(header.leader_epoch, self.node)
+            if _identity(batch) not in known:
+                known[_identity(batch)] = _record_ids(self.partition.key, batch)
+            value = {"role": "leader" if is_leader else "follower", **self._skip_to(batch), **_of_producer(batch)}
+            self._append(batch.base_offset, known[_identity(batch)], header.leader_epoch, value)
+            if header.record_count < batch.end_offset - batch.base_offset:
+                self._record_compaction(range(batch.base_offset, batch.end_offset), [batch])
+
+    def _append(self, base_offset: int, records: Sequence[str], epoch: int, value: dict[str, Any]) -> None:
+        self.record(ev.LogAppend, {"base_offset": base_offset, "records": records, **value}, leader_epoch=epoch)
+        self._end_offset = base_offset + len(records)
+
+    def _skip_to(self, batch: Batch) -> dict[str, int]:
+        """Explain the offsets between the log's end and a batch. Return the fields for that batch's event."""
+        gap, compactors = range(self._end_offset, batch.base_offset), self.partition.compactors
+        if gap and all(offset in compactors for offset in gap):
+            return {"compacted_by": self._leader(compactors[gap[0]])}
+        if gap:
+            self._append(gap[0], [_SKIPPED] * len(gap), batch.header.leader_epoch, {})
+        return {}
+
+    def _leader(self, default: int) -> int:
+        return self.role.leader if isinstance(self.role, ev.FollowerStart) else default
+
+    def truncated(self, old_end_offset: int) -> None:
+        position = self._position()
+        self._cut()
+        value = {**position, "end_offset": self._end_offset, "old_end_offset": old_end_offset}
+        self.record(ev.LogTruncate, value, leader_epoch=self.epoch)
+
+    def lost(self, old_end_offset: int) -> None:
+        self._cut()
+        value = {"from_offset": self._end_offset, "end_offset": old_end_offset}
+        self._journal.add(ev.DiskLost, self.node, self.partition.name, value)
+
+    def _cut(self) -> None:
+        self._end_offset = min(self._end_offset, self.files.end_offset)
+        self._start_offset = min(self._start_offset, self._end_offset)
+
+    def synced(self) -> None:
+        """Do nothing: a power loss shows what was not synced."""
+
+    def start_raised(self) -> None:
+        self.raise_start(self.files.start_offset)
+
+    def raise_start(self, offset: int) -> None:
+        """Record the log start offset that its files or a response have shown, if that is new."""
+        if self._start_offset < offset <= self._end_offset:
+            self._start_offset = offset
+            self.partition.log_start = max(self.partition.log_start, (offset, self.node))
+            self.record(ev.LogStart, {**self._position(), "log_start_offset": offset}, leader_epoch=self.epoch)
+
+    def restarted(self, old_end_offset: int) -> None:
+        self._start_offset = self._end_offset = self.files.end_offset
+        value = {"leader": self.partition.log_start[1], "log_start_offset": self._start_offset}
+        self.record(ev.LogReset, {**value, "old_end_offset": old_end_offset}, leader_epoch=self.epoch)
+
+    def compacted(self, old: Sequence[Batch], new: Sequence[Batch]) -> None:
+        originals = {batch.base_offset: self.partition.batches[_identity(batch)] for batch in old}
+        for batch in new:
+            if batch.base_offset in originals:
+                self.partition.batches.setdefault(_identity(batch), originals[batch.base_offset])
+        self._record_compaction(_offsets_in(old), new)
+
+    def _record_compaction(self, offsets: Iterable[int], kept: Sequence[Batch]) -> None:
+        if removed := sorted(set(offsets).difference(_offsets_in(kept))):
+            self.partition.compactors.update(dict.fromkeys(removed, self.node))
+            self.record(ev.LogCompacted, {"end_offset": removed[-1] + 1, "removed": removed})
+
+
+def _identity(batch: Batch) -> tuple[int, int, int]:
+    return batch.base_offset, batch.header.leader_epoch, batch.header.checksum
+
+
+def _offsets_in(batches: Sequence[Batch]) -> list[int]:
+    return [one.base_offset + record.offset_delta for one in batches for record in one.records()]
+
+
+def _of_producer(batch: Batch) -> dict[str, Any]:
+    """Return the fields of an append that describe its producer and its transaction."""
+    header = batch.header
+    if header.producer_id < 0:
+        return {}
+    fields: dict[str, Any] = {"producer": [header.producer_id, header.producer_epoch, header.base_sequence]}
+    if header.attributes & CONTROL:
+        for record in batch.records():
+            (coordinator_epoch,) = struct.unpack_from(">i", record.value or b"", 2)
+            fields["marker"] = ["COMMIT" if (record.key or b"").endswith(b"\1") else "ABORT", coordinator_epoch]
+    elif header.attributes & TRANSACTIONAL:
+        fields["transactional"] = True
+    return fields
+
+
+def _record_ids(key: str, batch: Batch) -> list[str]:
+    """Return the id of each offset's record: the beginning of a client's value, or a text that describes the record."""
+    ids, topic = [_SKIPPED] * (batch.end_offset - batch.base_offset), topic_of(key)
+    for record in batch.records():
+        if batch.header.attributes & CONTROL:
+            text = f"marker of producer {batch.header.producer_id}"
+        elif topic == OFFSETS_TOPIC:
+            text = _of_group(record)
+        elif topic.startswith("__"):
+            text = _checksum(record)
+        else:
+            text = (record.value or b"").partition(b" ")[0].decode("latin-1")
+        ids[record.offset_delta] = text
+    return ids
+
+
+def _of_group(record: ClientRecord) -> str:
+    """Return `billing/orders-0=7` for a committed offset, and the group with a checksum for any other record."""
+    key = record.key or b""
+    kind, size = struct.unpack_from(">hh", key)
+    group, rest = escaped(key[4 : 4 + size].decode(errors="replace")), key[4 + size :]
+    if kind > 1:  # The types 0 and 1 are OffsetCommitKey.
+        return f"{group}={_checksum(record)}"
+    partition = f"{rest[2:-4].decode(errors='replace')}-{int.from_bytes(rest[-4:])}"
+    return f"{group}/{partition}={int.from_bytes(record.value[2:10], signed=True) if record.value else ''}"
+
+
+def _checksum(record: ClientRecord) -> str:
+    return f"#{zlib.crc32(record.value or b'', zlib.crc32(record.key or b'')):08x}"

@@ -1,0 +1,118 @@
+"""The transactions that ZooKeeper commits, from its servers' logs and from their responses to the brokers.
+
+Each response has the last zxid that its server has applied. That shows the commit of all transactions of its epoch up
+to there, before any broker can act on them. Of the rest of an earlier epoch, what a majority has logged is committed.
+"""
+
+import zlib
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords, partition_state
+from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, Transaction, transactions_in
+from fencepost.histories import vocabulary as ev
+from fencepost.model.zk_controller import znodes
+from fencepost.model.zk_controller.metadata_records import offset_of
+
+
+@dataclass(slots=True)
+class _LogFile:
+    """One file of a server's log: its bytes, and each transaction with the position of its end."""
+
+    content: bytearray = field(default_factory=bytearray)
+    entries: list[tuple[int, Transaction]] = field(default_factory=list)
+
+
+class Ensemble:
+    """Follows the servers' logs, and records what is committed.
+
+    sessions: the broker that has each session, as long as the process that opened it runs.
+    claims: by broker, the last election that its process has won.
+    registrations: by broker, the epoch with which its process has first registered.
+    """
+
+    def __init__(self, journal: Journal, servers: Sequence[int]) -> None:
+        self.sessions: dict[int, int] = {}
+        self.claims: dict[int, ev.ControllerClaimed] = {}
+        self.registrations: dict[int, int] = {}
+        self._journal, self._size = journal, len(servers)
+        self._files: dict[tuple[int, str], _LogFile] = {}
+        self._uncommitted: dict[int, Transaction] = {}
+        self._committed_zxid = 0
+        self._newest_claim: ev.ControllerClaimed | None = None
+        self._records = ZnodeRecords()
+
+    def stop(self, node: int) -> None:
+        """Take note that a process has ended."""
+        self.sessions = {session: owner for session, owner in self.sessions.items() if owner != node}
+        self.claims.pop(node, None)
+        self.registrations.pop(node, None)
+
+    def forget(self, node: int) -> None:
+        """Take note that a server's files are gone."""
+        self._files = {place: file for place, file in self._files.items() if place[0] != node}
+
+    def is_newest_controller(self, node: int) -> bool:
+        """Whether the broker's process has won the last election."""
+        return node in self.claims and self.claims[node] is self._newest_claim
+
+    def take_file(self, change: FileChanged) -> None:
+        """Take a change of a file of a transaction log."""
+        file = self._files.setdefault((change.host, change.path), _LogFile())
+        if change.change is FileChange.WRITTEN:
+            file.content += change.data
+            new = list(transactions_in(file.content, file.entries[-1][0] if file.entries else FILE_HEADER_BYTES))
+            file.entries += new
+            self._uncommitted.update((one.zxid, one) for _, one in new if one.zxid > self._committed_zxid)
+        elif change.change in (FileChange.TRUNCATED, FileChange.LOST, FileChange.DELETED):
+            del file.content[change.number :]
+            file.entries = [entry for entry in file.entries if entry[0] <= change.number]
+
+    def commit(self, server: int, zxid: int) -> None:
+        """Take note that a server has applied the transactions up to this one."""
+        if zxid <= self._committed_zxid:
+            return
+        self._committed_zxid = zxid
+        for logged in sorted(one for one in self._uncommitted if one <= zxid):
+            transaction = self._uncommitted.pop(logged)
+            if logged >> 32 == zxid >> 32 or self._is_on_majority(logged):
+                self._record(server, transaction)
+
+    def _is_on_majority(self, zxid: int) -> bool:
+        files = self._files.items()
+        holders = Counter(node for (node, _), file in files if any(one.zxid == zxid for _, one in file.entries))
+        return 2 * len(holders) > self._size
+
+    def _record(self, server: int, transaction: Transaction) -> None:
+        changes, zxid = list(transaction.changes()), transaction.zxid
+        if not changes:
+            return
+        checksums = {one.path: 0 if one.data is None else zlib.crc32(one.data, one.version) for one in changes}
+        self._journal.add(ev.ZkCommitted, server, None, {"zxid": zxid, "znodes": checksums})
+        records = self._records.of(changes)
+        if (sender := self.sessions.get(transaction.session)) is not None:
+            written = {change.path: change.data for change in changes if change.data is not None}
+            self._record_sender(sender, transaction, written, records)
+        if records:
+            self._journal.commit(server, records[-1][0] + 1, records)
+
+    def _record_sender(
+        self, sender: int, transaction: Transaction, written: dict[str, bytes], records: Sequence[Sequence[object]]
+    ) -> None:
+        """Record a broker's registration, or what it has done as the controller."""
+        first, end = offset_of(transaction.zxid), offset_of(transaction.zxid + 1)
+        if f"{znodes.BROKER_IDS}/{sender}" in written:
+            self.registrations.setdefault(sender, transaction.zxid)
+        if znodes.CONTROLLER in written and znodes.CONTROLLER_EPOCH in written:
+            value, epoch = {"next_offset": end, "epoch_start_offset": first}, int(written[znodes.CONTROLLER_EPOCH])
+            claim = self._journal.add(ev.ControllerClaimed, sender, None, value, controller_epoch=epoch)
+            self.claims[sender] = self._newest_claim = claim
+            return
+        # Only a controller writes the state of a partition, even if it forgets to check its epoch.
+        states = [state for path, data in written.items() if (state := partition_state(path, data)) is not None]
+        if states or (sender in self.claims and znodes.CONTROLLER_EPOCH in transaction.checked_paths()):
+            epoch = self.claims[sender].controller_epoch if sender in self.claims else states[0].controller_epoch
+            self._journal.write(sender, range(first, end), records, epoch)

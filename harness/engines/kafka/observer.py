@@ -1,0 +1,127 @@
+"""Records what the Java observer (`java/observer/Observer.java`) reports of the servers."""
+
+import json
+from collections.abc import Container, Mapping
+from typing import Any
+
+from fencepost.harness.engines.kafka.programs import ProgramCluster
+from fencepost.harness.real.kafka.observation.metadata import ObservedMetadata, PartitionReport
+from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
+from fencepost.harness.real.zookeeper.servers import CLIENT_PORT, ServerStates, status_in
+from fencepost.nemesis.kinds.kind import servers as servers_of
+
+#: The hosts of the observer, and of the reader of /controller. No fault hits them.
+OBSERVER_HOST, CONTROLLER_READER_HOST = 65_001, 65_002
+_ANSWER_US = 20_000_000
+_STALE_EPOCH = 0
+
+
+class VirtualObserver(ObservedMetadata):
+    """The counterpart of both Java programs that poll.
+
+    listed: the partitions in each broker's last answer.
+    known_brokers: how many brokers that answer had.
+    zookeeper_states: `leading`, `following` or `looking`, of each server that has answered its last poll.
+    voters: the directory id of each voter, as the quorum's leader has last reported them.
+    """
+
+    def __init__(self, cluster: ProgramCluster) -> None:
+        super().__init__(cluster.recorder, lambda: cluster.clock.now_us)
+        self.listed: dict[int, list[str]] = {}
+        self.known_brokers: dict[int, int] = {}
+        self.zookeeper_states: dict[int, str] = {}
+        self.voters: dict[int, str] = {}
+        self._cluster = cluster
+        self._servers = ServerStates(cluster)
+        self._controller_epoch = 0
+        #: The answers to Fencepost's requests, by their kind.
+        self._answers: dict[str, Mapping[str, Any]] = {}
+        cluster.programs[OBSERVER_HOST] = cluster.programs[CONTROLLER_READER_HOST] = self
+
+    def command(self) -> list[str]:
+        return ["fencepost.kafka.Observer", self._addresses(servers_of(self._cluster))]
+
+    def watch(self, node: int) -> None:
+        """Poll a server too that has joined the cluster."""
+        self._cluster.clock.jvm.tell(OBSERVER_HOST, self._addresses([node]))
+
+    def _addresses(self, among: Container[int]) -> str:
+        cluster = self._cluster
+        servers = {
+            role: {node: f"{cluster.host(node).address}:{port}" for node in nodes if node in among}
+            for role, nodes, port in (
+                ("brokers", cluster.brokers, BROKER_PORT),
+                ("voters", cluster.controllers, CONTROLLER_PORT),
+                ("zookeepers", cluster.zookeepers, CLIENT_PORT),
+            )
+        }
+        return json.dumps(servers)
+
+    def has_started(self) -> None:
+        """Do nothing: it starts only once."""
+
+    def has_exited(self, code: int) -> None:
+        self._cluster.distrust(f"the observer of the servers exited with code {code}")
+
+    def receive(self, message: Mapping[str, Any]) -> None:
+        cluster, node = self._cluster, message.get("node", 0)
+        match message["kind"]:
+            case "metadata":
+                self._take_metadata(node, message)
+            case "silent":
+                self.take_outcome(node, message["error"])
+            case "quorum":
+                self.take_leader(node, message["epoch"])
+                if node == self.controller:
+                    self.voters = dict(message["voters"])
+            case "zookeeper":
+                self.zookeeper_states.pop(node, None)
+                if (status := status_in(message["answer"])) is not None:
+                    self.zookeeper_states[node] = status.state
+                    self._servers.take(node, status)
+            case "controller":
+                if message["epoch"] > self._controller_epoch:  # a server that lags may still show an earlier one
+                    self.controller, self._controller_epoch = node, message["epoch"]
+            case "failed":
+                cluster.distrust(f"the observer of the servers failed: {message['why']}")
+            case kind:
+                self._answers[kind] = message
+
+    def _take_metadata(self, broker: int, message: Mapping[str, Any]) -> None:
+        self.take_outcome(broker, None)
+        self.known_brokers[broker] = message["brokers"]
+        if message["partitions"] is not None:
+            reports = list(map(PartitionReport._make, message["partitions"]))
+            self.listed[broker] = [report.key for report in reports]
+            for report in reports:
+                if report.leader >= 0:
+                    self.take_partition(broker, report)
+
+    def _ask(self, host: int, request: Mapping[str, Any], kind: str) -> Mapping[str, Any] | None:
+        self._answers.pop(kind, None)
+        self._cluster.clock.jvm.tell(host, json.dumps(request))
+        self._cluster.clock.wait_for(lambda: kind in self._answers, _ANSWER_US)
+        return self._answers.get(kind)
+
+    def delete_controller(self) -> bool:
+        """Delete /controller, and return whether that has succeeded. Virtual time passes meanwhile."""
+        answer = self._ask(CONTROLLER_READER_HOST, {}, "controller-deleted")
+        return answer is not None and answer["error"] is None
+
+    def send_stale_requests(self) -> None:
+        """Send the controller requests with a stale broker epoch, and record its responses."""
+        cluster, controller = self._cluster, self.controller
+        if controller is None:
+            return
+        port = BROKER_PORT if cluster.zookeepers else CONTROLLER_PORT
+        request = {
+            "node": controller,
+            "address": f"{cluster.host(controller).address}:{port}",
+            "broker": cluster.brokers[0],
+            "has_heartbeats": not cluster.zookeepers,
+        }
+        answer = self._ask(OBSERVER_HOST, request, "stale-requests")
+        if answer:
+            for name, error in answer["errors"].items():
+                refusal, epochs = None if error == "NONE" else error, {"broker_epoch": _STALE_EPOCH}
+                cluster.recorder.observe(0, "stale-request", controller, None, {"request": name}, refusal, epochs)

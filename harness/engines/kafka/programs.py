@@ -1,0 +1,126 @@
+"""A cluster inside the JVM, as far as Fencepost's own Java programs concern it: the clients and the observer."""
+
+import json
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Protocol
+
+from fencepost.harness.engines.kafka.clock import VirtualClock
+from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
+from fencepost.harness.engines.kafka.hosts import VirtualHost, VirtualLinks
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.jvm.virtual_jvm import FileChanged, Message, Said, Syncing, VirtualJvm
+from fencepost.harness.real.kafka.observation.cluster import ObservedCluster
+from fencepost.harness.real.kafka.servers import BROKER_PORT
+from fencepost.harness.real.run.recorder import RunRecorder
+
+
+class Program(Protocol):
+    """The counterpart of a Java program that Fencepost has written."""
+
+    def command(self) -> list[str]:
+        """Return the main class and the arguments of its next process."""
+
+    def has_started(self) -> None:
+        """Take note that a process has started."""
+
+    def has_exited(self, code: int) -> None:
+        """Take note that the process has ended by itself."""
+
+    def receive(self, message: Mapping[str, Any]) -> None:
+        """Take a message of the process."""
+
+
+class ProgramCluster(ObservedCluster):
+    """Has the hosts, and passes each message of the JVM to its host's program.
+
+    programs: by the id of their host.
+    listeners: get the JSON that the tap sends in the name of a host.
+    evidence: records the servers' messages and files. It is None only to measure what that costs.
+    """
+
+    clock: VirtualClock
+
+    def __init__(self, setup: VirtualSetup, jvm: VirtualJvm) -> None:
+        clock = VirtualClock(jvm, self._receive)
+        super().__init__(VirtualLinks(jvm), clock, RunRecorder(clock))
+        self.setup = setup
+        self.programs: dict[int, Program] = {}
+        self.listeners: dict[int, Callable[[Any], None]] = {}
+        self.evidence: EvidenceCollector | None = None
+        self._hosts: dict[int, VirtualHost] = {}
+        self._doubts: list[str] = []
+
+    def host(self, node_id: int) -> VirtualHost:
+        if node_id not in self._hosts:
+            self._hosts[node_id] = VirtualHost(node_id, self.clock)
+        return self._hosts[node_id]
+
+    @property
+    def hosts(self) -> Mapping[int, VirtualHost]:
+        return self._hosts
+
+    @property
+    def bootstrap_servers(self) -> str:
+        """The addresses of all brokers."""
+        return ",".join(f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers)
+
+    def start_program(self, host_id: int) -> None:
+        """Start a program on a host that is no node of the cluster."""
+        self.host(host_id).start(self.programs[host_id].command())
+
+    def distrust(self, why: str) -> None:
+        """End the run, because one of Fencepost's own programs has failed."""
+        self._doubts.append(why)
+
+    @property
+    def doubts(self) -> list[str]:
+        escape = self.clock.jvm.escape
+        return self._doubts if escape is None else [f"the run left virtual time: {escape}", *self._doubts]
+
+    def _ended(self, node_id: int, how: str, **fields: Any) -> None:
+        super()._ended(node_id, how, **fields)
+        if self.evidence is not None:
+            self.evidence.stop(node_id)
+
+    def power_off(self, node_id: int) -> None:
+        self.record_exits()
+        self.host(node_id).kill()
+        self._ended(node_id, "power-loss")
+        self.clock.jvm.lose_power(node_id)
+        self.clock.run_jvm()
+
+    def wipe_disk(self, node_id: int) -> None:
+        super().wipe_disk(node_id)
+        self._lose_files(node_id, self.host(node_id).disk.folder)
+
+    def _lose_files(self, node_id: int, folder: Path) -> None:
+        """Take note that the files in this folder of a host are gone."""
+        within = "".join(f"{name}/" for name in folder.relative_to(self.host(node_id).disk.folder).parts)
+        self.clock.jvm.forget_files(node_id, within)
+        if self.evidence is not None:
+            self.evidence.wipe(node_id, within)
+
+    def sync_reached(self, sync: Syncing) -> None:
+        """Take note of the beginning or the end of a sync, while a fault waits for one."""
+
+    def _receive(self, message: Message) -> None:
+        if isinstance(message, FileChanged):
+            assert self.evidence is not None
+            self.evidence.take_file(message)
+            return
+        if isinstance(message, Syncing):
+            self.sync_reached(message)
+            return
+        if isinstance(message, Said) and message.host in self.listeners:
+            self.listeners[message.host](json.loads(message.text))
+            return
+        program = self.programs.get(message.host)
+        if isinstance(message, Said):
+            assert program is not None
+            program.receive(json.loads(message.text))
+            return
+        self.host(message.host).has_exited(message.code)
+        if program is not None:
+            program.has_exited(message.code)
+        self.record_exits()

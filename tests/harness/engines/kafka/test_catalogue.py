@@ -1,0 +1,172 @@
+"""The schedule of each catalogued flaw on a release that has it, in virtual time.
+
+The flaws of the newest release either show, or are listed here with what keeps them from showing. Each reason is
+read from one run's history and logs, and is model-labelled.
+"""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from command_line import Command, in_process
+from prerequisites import providing
+
+from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.real.run import lifecycle
+from fencepost.harness.results.runs.on_real_brokers import release_for
+from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
+from fencepost.histories.modes import Mode
+from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.released import flaws_of
+
+NEWEST = "4.4.0"
+WITHOUT_ZOOKEEPER, WITH_ZOOKEEPER = (NEWEST, "4.3.0", "4.2.0", "4.1.0", "4.0.0"), ("3.9.1", "3.9.0")
+#: A flaw -> a rule that Kafka breaks.
+SHOWN = {
+    "COMPACTED-EPOCH-START": "StrongIsr",
+    "DELETED-TOPIC-SETTINGS": "NoAckedRecordLost",
+    "DROPPED-DIRECTORY": "LeaderCompleteness",
+    "ELR-CLEARED": "IsrEventuallyConverges",
+    "ELR-PARTITION-ZERO": "NoAckedRecordLost",
+    "ELR-RAISED-MINIMUM": "LeaderCompleteness",
+    "ELR-REMOVED-REPLICA": "EventuallyReadable",
+    "ELR-STALE-INDEX": "ServerEventuallyReturns",
+    "GROUP-ELECTED-TWICE": "CommittedOffsetReadable",
+    "INHERITED-LOG-START": "NoAckedRecordLost",
+    "KAFKA-17754": "TxnAtomicity",
+    "KAFKA-20734": "TxnAtomicity",
+    "LATE-FORWARDED-REQUEST": "TopicLastsUntilDeleted",
+    "LATE-HEARTBEAT": "NoFencedBrokerInIsr",
+    "LATE-REGISTRATION": "EventuallyUnfenced",
+    "MISSED-VOTERS": "DecidedBeforeUsed",
+    "RAFT-UNSYNCED-START": "DurableBeforePromised",
+    "REMOVED-CANDIDATE": "NoUnexplainedExit",
+    "REMOVED-LEADER-NEEDED": "EventuallyLeaderElected",
+    "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
+    "REVIVED-SETTING": "NoAckedRecordLost",
+}
+#: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
+BROKEN_BY_OWN_SEED = {
+    "ONLY-VOTER-AWAY": "EventuallyUnfenced",
+    "KAFKA-18137": "TxnAtomicity",
+    "KAFKA-19163": "CommittedOffsetReadable",
+    "KAFKA-19522": "NoFencedBrokerInIsr",
+    "KAFKA-20839": "BootstrapRecordsPresent",
+    "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
+    "ZK-SKIPPED-MARKER": "NoHangingTransaction",
+}
+#: Kafka does what the flaw says, but its rules need a server's internal state. A flaw -> what the history shows.
+WITHOUT_RULE = {
+    # Groups
+    "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer",
+    "LOAD-CHANGES-SESSION": "the paused member loses its partition 1.8 s into its pause",
+    "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
+    "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
+    "STATIC-LEAVE-REVOKING": "the new coordinator fences the member that has left, 1 s after its load",
+    "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
+    # Reassignments
+    "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
+    "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
+    "REASSIGNMENT-STUCK": "the replica that is to be removed joins the ISR, and stays",
+    # Refusals
+    "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
+    "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
+    # Leaders and deadlines
+    "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
+    "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
+    # Logs
+    "ERASED-CHECKPOINTS": "the final read returns the deleted records",
+}
+#: Kafka's steps take other times than the model's, or another node wins an election.
+OTHER_TIMING = {
+    "COMBINED-LOCKOUT": "the nodes exit in turn for 16 s after the faults, until a controller outlasts a session",
+    "GONE-BEFORE-JOINING": "the follower is back in the ISR 22 ms before its link is cut",
+    "ISR-EQUAL-EPOCH": "the leader proposes the larger ISR only 185 ms after the smaller one is committed",
+    "LATE-ALTER-PARTITION": "Kafka repeats the proposal only after the follower is unfenced, so the retry succeeds",
+    "MOVED-IN-SNAPSHOT": "the broker needs no snapshot, because Kafka cleans the metadata log only once a minute",
+    "ONLY-VOTER-UNSYNCED": "the power fails before the creation is acknowledged, and the client's retry succeeds",
+    "REMOVED-LEADER-STAYS": "another controller than the added one wins the last election",
+    "SLEPT-THROUGH-CREATION": "the proposals that wait at the paused controller are for the older topic",
+    "TXN-SECOND-LOAD": "the second load begins before the other broker is elected",
+}
+#: Java's clients act in another way than the model's.
+OTHER_CLIENTS = {
+    "DOWNGRADE-KEEPS-TIMER": "the member rejoins before the downgrade; that its empty poll still waits is inferred",
+    "JOIN-WITHOUT-SESSION": "the consumer joins again with the same member id",
+    "LATE-GROUP-HEARTBEAT": "the consumer does not repeat its join before the held one is released",
+    "TXN-DEPOSED-COORDINATOR": "the producer commits after the cuts; that it never asks the old broker is inferred",
+    "TXN-STALE-VERIFICATION": "the producer notices the timeout only after twice that time, as the batch is released",
+}
+#: What the runtime lacks.
+OTHER_RUNTIME = {
+    "LATE-GROUP-COMMIT": "a poll that does not repeat `auto_commit` gets a new consumer, which commits nothing",
+    "STORED-LEADER-UNKNOWN": "all files are written back once the cluster has started, so the voter set survives",
+    "TXN-DEPOSED-OFFSET-FETCH": "after an abort, our Java worker seeks back, and does not fetch its offsets",
+    "TXN-UNREPLICATED-DECISION": "the markers are sent early, but that rule needs a coordinator's state",
+}
+
+
+def places() -> dict[str, tuple[str, Mode]]:
+    """Return the newest release that has each flaw, and its schedule's mode, unless only the other has the flaw."""
+    clusters: list[tuple[str, Mode]] = [(release, "kraft") for release in (*WITHOUT_ZOOKEEPER, *WITH_ZOOKEEPER)]
+    clusters += [(release, "zk") for release in WITH_ZOOKEEPER]
+    found: dict[str, tuple[str, Mode]] = {}
+    for release, mode in clusters:
+        for name in (flaw.bug.bug_id for flaw in flaws_of(release, mode)):
+            if (FOLDER / f"{name}.json").exists() and bug_reproduction(name).run.mode in (mode, "kraft"):
+                found.setdefault(name, (release, mode))
+    return found
+
+
+def can_run(name: str) -> bool:
+    return not virtual_obstacles(bug_reproduction(name).run_without_bug)
+
+
+PLACES = places()
+OF_NEWEST = [name for name, (release, _) in PLACES.items() if release == NEWEST]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _shared_jvm() -> Iterator[None]:
+    yield
+    jvms.close_kept_jvm()
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    # A fresh JVM for each failure would take most of the time, and `test_runs.py` tests that repetition.
+    monkeypatch.setattr(lifecycle, "_confirmed", lambda _, result: result)
+    return in_process(monkeypatch, capsys)
+
+
+def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
+    running = list(filter(can_run, OF_NEWEST))
+    assert sorted([*SHOWN, *WITHOUT_RULE, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]) == sorted(running)
+    assert not [name for name in WITHOUT_RULE if WHOLE_KAFKA_RULES & set(all_bugs()[name].rules)]
+    assert len(running) >= 45
+
+
+@pytest.mark.conformance
+@pytest.mark.needs("jdk25")
+@pytest.mark.parametrize("name", list(filter(can_run, PLACES)))
+def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: str) -> None:
+    spec, (release, mode) = bug_reproduction(name).run, PLACES[name]
+    with providing("kafka"):
+        kafka_artifacts(release)
+    one_seed = () if name in SHOWN else ("--seed", str(spec.seed))
+    cluster = () if (release, mode) == (release_for(spec), spec.mode) else ("--kafka-version", release, "--mode", mode)
+    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--schedule", name, *cluster, *one_seed)
+    assert out, err
+    report = json.loads(out)
+    assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]
+    if rule := (SHOWN | BROKEN_BY_OWN_SEED).get(name):
+        assert report["verdict"] == "invalid", report["figures"]
+        assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
+        assert rule in {violation["rule"] for violation in report["violations"]}
+    else:
+        assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]

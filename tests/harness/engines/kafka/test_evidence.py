@@ -1,0 +1,229 @@
+"""What the evidence makes of files and messages, above all of those that come late or in an unusual order."""
+
+import uuid
+from base64 import urlsafe_b64encode
+from types import SimpleNamespace
+from typing import Any, TypeVar, cast
+
+import pytest
+
+from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
+from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.real.run.clock import RunClock
+from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.results.analysis.causes.messages import error_of, words_of
+from fencepost.harness.results.analysis.sentences import records_words
+from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+E = TypeVar("E", bound=Event)
+TOPIC_ID = uuid.UUID(int=7)
+FOLDER = "data/orders-0"
+
+
+def batch(base_offset: int, *values: str | None, epoch: int = 0) -> bytes:
+    """Return a batch with a record for each value that is not None."""
+    records = [ClientRecord(delta, 0, None, value.encode()) for delta, value in enumerate(values) if value]
+    return encoded(BatchHeader(base_offset, leader_epoch=epoch, last_offset_delta=len(values) - 1), records)
+
+
+class Cluster:
+    """Brokers 1 and 2 have empty replicas of orders-0. Broker 1 is elected in each of the epochs 0 to 2."""
+
+    def __init__(self) -> None:
+        self.recorder = RunRecorder(cast(RunClock, SimpleNamespace(elapsed_us=0)))
+        schemas = cast(MetadataSchemas, None)
+        self.evidence = EvidenceCollector(self.recorder, schemas, (101, 102, 103), (), lambda node: (node, "", ""))
+        self._exchanges = 0
+        state = {"topic_id": str(TOPIC_ID), "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
+        records = [("TopicRecord", {"name": "orders", "topic_id": str(TOPIC_ID)})]
+        records += [("PartitionRecord", {**state, "leader_epoch": one, "partition_epoch": one}) for one in range(3)]
+        self.evidence._journal.commit(101, 4, [[offset, *record] for offset, record in enumerate(records)])
+        for broker in (1, 2):
+            self.store(broker, f"{FOLDER}/partition.metadata", b"topic_id: " + urlsafe_b64encode(TOPIC_ID.bytes)[:22])
+            self.file(broker, FileChange.OPENED, 0)
+
+    def store(self, node: int, path: str, content: bytes, is_synced: bool = True) -> None:
+        changes = [(FileChange.OPENED, b""), (FileChange.WRITTEN, content), *[(FileChange.SYNCED, b"")] * is_synced]
+        for change, data in (*changes, (FileChange.MOVED, path.encode())):
+            self.evidence.take_file(FileChanged(0, node, change, f"{path}.tmp", 0, data))
+
+    def file(
+        self, node: int, change: FileChange, base: int, data: bytes = b"", number: int = 0, suffix: str = ""
+    ) -> None:
+        self.evidence.take_file(FileChanged(0, node, change, f"{FOLDER}/{base:020}.log{suffix}", number, data))
+
+    def write(self, node: int, base: int, data: bytes, suffix: str = "") -> None:
+        self.file(node, FileChange.OPENED, base, suffix=suffix)
+        self.file(node, FileChange.WRITTEN, base, data, suffix=suffix)
+
+    def rename(self, node: int, base: int, old: str, new: str) -> None:
+        self.file(node, FileChange.MOVED, base, f"{FOLDER}/{base:020}.log{new}".encode(), suffix=old)
+
+    def ask(self, api: str, client: int, server: int, topic: dict[str, str], **asked: Any) -> int:
+        """Write and read a request about partition 0, and return its number."""
+        self._exchanges += 1
+        body = {"brokerId": client, "brokerEpoch": 1, "topics": [{**topic, "partitions": [{"partition": 0, **asked}]}]}
+        self.evidence.take_message(
+            [Moment.REQUEST_WRITTEN, self._exchanges, [api, self._exchanges, client, server, body]]
+        )
+        self.evidence.take_message([Moment.REQUEST_READ, self._exchanges])
+        return self._exchanges
+
+    def answer(self, number: int, topic: dict[str, str], error: str | None = None, **answer: Any) -> None:
+        part = {"partitionIndex": 0, "errorCode": error, **answer}
+        body = {"errorCode": None, "responses": [{**topic, "partitions": [part]}]}
+        self.evidence.take_message([Moment.RESPONSE_WRITTEN, number, body])
+
+    def fetch(self, epoch: int) -> int:
+        return self.ask("Fetch", 2, 1, {"topicId": str(TOPIC_ID)}, currentLeaderEpoch=epoch)
+
+    def serve(self, number: int, high_watermark: int = 0, error: str | None = None) -> None:
+        self.answer(number, {"topicId": str(TOPIC_ID)}, error, highWatermark=high_watermark, logStartOffset=0)
+
+    def all(self, kind: type[E]) -> list[E]:
+        return [event for event in self.recorder.events if isinstance(event, kind)]
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    return Cluster()
+
+
+def test_the_first_copy_of_a_batch_shows_a_leader(cluster: Cluster) -> None:
+    data = batch(0, "a filler", "b", epoch=1)
+    for node, part in ((1, data[:70]), (1, data[70:]), (2, data)):
+        cluster.write(node, 0, part)
+    assert [(one.node, one.leader_epoch, one.end_offset) for one in cluster.all(ev.LeaderStart)] == [(1, 1, 0)]
+    assert [(one.role, one.records) for one in cluster.all(ev.LogAppend)] == [
+        ("leader", ["a", "b"]),
+        ("follower", ["a", "b"]),
+    ]
+
+
+@pytest.mark.parametrize(("is_read_late", "obeyed"), [(False, []), (True, [(0, 1)])])
+def test_an_epoch_is_stale_only_if_a_newer_one_was_shown_before_its_request_was_read(
+    cluster: Cluster, is_read_late: bool, obeyed: list[tuple[int, int]]
+) -> None:
+    early = cluster.fetch(epoch=0)
+    cluster.write(1, 0, batch(0, "a", epoch=1))
+    cluster.serve(cluster.fetch(epoch=0) if is_read_late else early)
+    assert [(one.message_epoch, one.seen_epoch) for one in cluster.all(ev.StaleObeyed)] == obeyed
+
+
+def test_equal_refusals_are_counted_and_the_first_is_an_event(cluster: Cluster) -> None:
+    for _ in range(3):
+        cluster.serve(cluster.fetch(epoch=0), error="FENCED_LEADER_EPOCH")
+    assert (len(cluster.all(ev.RequestFenced)), cluster.evidence.header().refused_requests) == (1, {"leader": 3})
+
+
+@pytest.mark.parametrize(("is_read_late", "recorded"), [(False, [2]), (True, [2, 1])])
+def test_a_lower_high_watermark_counts_only_if_its_response_was_not_overtaken(
+    cluster: Cluster, is_read_late: bool, recorded: list[int]
+) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    early = cluster.fetch(epoch=0)
+    cluster.serve(cluster.fetch(epoch=0), high_watermark=2)
+    cluster.serve(cluster.fetch(epoch=0) if is_read_late else early, high_watermark=1)
+    assert [one.high_watermark for one in cluster.all(ev.HighWatermark)] == recorded
+
+
+def test_a_truncation_removes_whole_segments_and_then_cuts_one(cluster: Cluster) -> None:
+    first = batch(0, "a")
+    cluster.write(1, 0, first + batch(1, "b"))
+    cluster.write(1, 2, batch(2, "c"))
+    cluster.rename(1, 2, "", ".deleted")
+    cluster.file(1, FileChange.TRUNCATED, 0, number=len(first))
+    assert [(one.old_end_offset, one.end_offset) for one in cluster.all(ev.LogTruncate)] == [(3, 2), (2, 1)]
+
+
+def test_retention_raises_the_start_and_a_follower_begins_again_there(cluster: Cluster) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    cluster.write(1, 2, batch(2, "c"))
+    cluster.rename(1, 0, "", ".deleted")
+    cluster.file(2, FileChange.OPENED, 2)
+    cluster.rename(2, 0, "", ".deleted")
+    assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogStart)] == [(1, 2)]
+    assert [(one.node, one.leader, one.log_start_offset) for one in cluster.all(ev.LogReset)] == [(2, 1, 2)]
+
+
+@pytest.mark.parametrize(("timestamp", "starts"), [(-2, [(1, 2)]), (-1, [])])
+def test_the_earliest_offset_shows_a_start_inside_a_segment(
+    cluster: Cluster, timestamp: int, starts: list[tuple[int, int]]
+) -> None:
+    cluster.write(1, 0, batch(0, "a", "b") + batch(2, "c"))
+    asked = cluster.ask("ListOffsets", 2, 1, {"name": "orders"}, currentLeaderEpoch=0, timestamp=timestamp)
+    cluster.answer(asked, {"name": "orders"}, offset=2)
+    assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogStart)] == starts
+
+
+def test_recovery_begins_a_log_again_at_a_start_that_lies_beyond_its_end(cluster: Cluster) -> None:
+    cluster.rename(2, 0, "", ".deleted")
+    cluster.write(2, 3, batch(3, "d"))
+    assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogReset)] == [(2, 3)]
+    assert [one.records for one in cluster.all(ev.LogAppend)] == [["d"]]
+
+
+def test_a_swap_is_a_compaction_and_its_copy_shows_no_leader(cluster: Cluster) -> None:
+    cleaned = batch(1, None, "c")
+    cluster.write(1, 0, batch(0, "a") + batch(1, "b", "c"))
+    cluster.write(1, 3, batch(3, "d"))
+    cluster.write(1, 0, cleaned, ".cleaned")
+    for old, new in ((".cleaned", ".swap"), ("", ".deleted"), (".swap", "")):
+        cluster.rename(1, 0, old, new)
+    cluster.write(2, 0, cleaned)
+    copy = cluster.all(ev.LogAppend)[-1]
+    assert [(one.node, one.removed) for one in cluster.all(ev.LogCompacted)] == [(1, [0, 1]), (2, [1])]
+    assert (copy.role, copy.compacted_by, copy.records, cluster.all(ev.LogStart)) == ("follower", 1, ["b", "c"], [])
+
+
+def test_a_gap_that_a_power_loss_leaves_before_a_new_segment_stays_visible(cluster: Cluster) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    cluster.file(1, FileChange.OPENED, 2)
+    cluster.file(1, FileChange.LOST, 0)
+    cluster.write(1, 2, batch(2, "c"))
+    assert [(one.from_offset, one.end_offset) for one in cluster.all(ev.DiskLost)] == [(0, 2)]
+    assert [one.records for one in cluster.all(ev.LogAppend)][1:] == [["(no record)"] * 2, ["c"]]
+
+
+@pytest.mark.parametrize(("is_synced", "durable"), [(True, [5, 102]), (False, [0, None])])
+def test_a_vote_is_compared_with_the_synced_file(cluster: Cluster, is_synced: bool, durable: list[Any]) -> None:
+    topic = {"topicName": METADATA_TOPIC}
+    number = cluster.ask("Vote", 102, 101, topic, replicaEpoch=5, replicaId=102)
+    election = b'{"leaderId":-1,"leaderEpoch":5,"votedId":102}'
+    cluster.store(101, f"data/{METADATA_TOPIC}-0/quorum-state", election, is_synced)
+    cluster.answer(number, topic, voteGranted=True)
+    assert [(one.node, one.candidate) for one in cluster.all(ev.RaftVoteGranted)] == [(101, 102)]
+    assert [(one.promised, one.durable) for one in cluster.all(ev.Promise)] == [([5, 102], durable)]
+
+
+@pytest.mark.parametrize(("written", "is_proposed"), [([1], True), ([2], False)])
+def test_a_written_isr_is_traced_to_its_proposal_only(cluster: Cluster, written: list[int], is_proposed: bool) -> None:
+    cluster.evidence.keeps_messages = True
+    topic = {"topicId": str(TOPIC_ID)}
+    proposal = cluster.ask("AlterPartition", 1, 101, topic, leaderEpoch=2, partitionEpoch=2, newIsr=[1])
+    record = {"topic_id": str(TOPIC_ID), "partition": 0, "isr": written}
+    cluster.evidence._journal.write(101, range(4, 5), [[4, "PartitionChangeRecord", record]], 1)
+    cluster.answer(proposal, topic, "FENCED_LEADER_EPOCH")
+    [write], trace = cluster.all(ev.MetadataWrite), cluster.evidence.trace(0, ["orders-0"])
+    request, response = trace.messages
+    assert records_words(write.records) == f"ISR {written} for orders-0"
+    assert trace.trigger(trace.step_of(write.index), write.index) is (request if is_proposed else None)
+    assert words_of(request, ["orders"]).endswith("leader epoch 2, partition epoch 2, new isr [1])")
+    assert (response.answers, response.read_us, error_of(response)) == (request, None, "FENCED_LEADER_EPOCH")
+
+
+@pytest.mark.parametrize(("offset", "promises"), [(2, []), (3, [(3, 0)]), (1, [(1, 0)])])
+def test_only_a_fetch_from_before_a_truncation_promises_nothing(
+    cluster: Cluster, offset: int, promises: list[tuple[int, int]]
+) -> None:
+    folder = f"data/{METADATA_TOPIC}-0"
+    cluster.store(101, f"{folder}/quorum-state", b'{"leaderId":102,"leaderEpoch":5,"votedId":-1}')
+    changes = (FileChange.OPENED, b""), (FileChange.WRITTEN, batch(0, "a", "b")), (FileChange.TRUNCATED, b"")
+    for change, data in changes:
+        cluster.evidence.take_file(FileChanged(0, 101, change, f"{folder}/{0:020}.log", 0, data))
+    cluster.ask("Fetch", 101, 102, {"topic": METADATA_TOPIC}, currentLeaderEpoch=5, fetchOffset=offset)
+    assert [(one.promised, one.durable) for one in cluster.all(ev.Promise)] == promises

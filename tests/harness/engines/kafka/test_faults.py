@@ -1,0 +1,125 @@
+"""The effect on whole Kafka of each fault that only virtual time has. The runs share a JVM."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+from prerequisites import providing
+
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.history import read_history
+
+pytestmark = pytest.mark.needs("jdk25")
+CREATION = {"at": "100ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "configs": {}}
+WRITES = {"at": "1s", "times": 8, "every": "400ms", "client": 0, "f": "produce", "topic": "orders", "partition": 0}
+WORKLOAD = [
+    CREATION | {"replication_factor": 3, "assignments": [[1, 2, 3]]},
+    WRITES | {"count": 1, "acks": -1, "idempotent": False},
+]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _shared_jvm() -> Iterator[None]:
+    with providing("kafka"):
+        kafka_artifacts("4.4.0")
+    yield
+    jvms.close_kept_jvm()
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+def valid_run(fencepost: Command, *faults: object, **properties: Any) -> list[Event]:
+    simulation = {"properties": properties}
+    schedule = {"duration": "5s", "simulation": simulation, "faults": faults, "workload": WORKLOAD}
+    Path("schedule.json").write_text(json.dumps(schedule))
+    _, out, err = fencepost(
+        "real", "kafka", "--virtual-time", "--json", "--schedule", "schedule.json", "--clients", "1"
+    )
+    assert out, err
+    report = json.loads(out)
+    assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
+    return list(read_history(Path(report["run_directory"], "history.jsonl")).events)
+
+
+def first(events: list[Event], f: str, after_us: int = 0, type_: str | None = None) -> Event:
+    return next(one for one in events if one.f == f and one.time_us >= after_us and type_ in (None, one.type))
+
+
+def test_a_held_request_is_appended_when_it_is_released(fencepost: Command) -> None:
+    events = valid_run(fencepost, "hold-message at sent:ProduceRequest for 300ms")
+    held = first(events, "hold-message")
+    assert 300_000 <= first(events, "log-append", held.time_us).time_us - held.time_us < 330_000
+
+
+def test_a_reset_in_place_of_a_response_leaves_an_appended_write_in_doubt(fencepost: Command) -> None:
+    events = valid_run(fencepost, "reset-at-message at sent:ProduceResponse")
+    reset = first(events, "reset-at-message")
+    ended = first(events, "produce", reset.time_us)
+    assert (reset.node, ended.type, ended.error) == (1, "info", "DISCONNECTED")
+    assert ended.value["records"][0] in dict(first(events, "final-read", type_=OK).value["records"]).values()
+
+
+def test_a_fault_hits_at_the_very_moment_of_a_change_of_role_or_of_an_fsync(fencepost: Command) -> None:
+    syncing = {"point": "syncing:log", "from": "4s", "on": "controller"}
+    faults = (
+        "kill active-controller at 2s for 1s",
+        "pause here at raft.became-leader for 50ms",
+        {"kind": "power-loss", "target": "here", "duration": "500ms", "at_point": syncing},
+    )
+    events = valid_run(fencepost, *faults)
+    elected = next(one for one in events if isinstance(one, ev.RaftState) and one.state == "leader" and one.time_us)
+    pause, loss = first(events, "pause"), first(events, "power-loss")
+    appended = next(one for one in events[elected.index :] if (one.f, one.node) == ("raft-append", elected.node))
+    assert (pause.node, pause.time_us) == (elected.node, appended.time_us)
+    assert first(events, "disk-lost", loss.time_us).node == loss.node
+
+
+def test_voters_are_added_and_removed(fencepost: Command) -> None:
+    events = valid_run(fencepost, "add-controller at 500ms for 4s", "remove-controller node 101 at 2500ms for 2s")
+    sets = [{voter[0] for voter in one.value["voters"]} for one in events if isinstance(one, ev.RaftVoters)]
+    assert {101, 102, 103, 104} in sets
+    assert {102, 103, 104} in sets
+
+
+def test_a_new_broker_takes_over_a_replica(fencepost: Command) -> None:
+    events = valid_run(fencepost, "add-broker orders-0 at 500ms for 2s", "remove-broker 2 at 3500ms for 1s")
+    assert any(event.node == 4 for event in events if isinstance(event, ev.LogAppend))
+    assert first(events, "unregister-broker", type_=OK).key == "2"
+
+
+def test_a_broker_survives_a_failed_log_directory_and_gives_up_its_partitions(fencepost: Command) -> None:
+    properties = {"fencepost.log.directories": "2", "fencepost.metadata.log.directory": "-1"}
+    events = valid_run(fencepost, "log-directory-failure broker 1 partition=orders-0 at 1200ms for 3s", **properties)
+    successor = next(one for one in events if isinstance(one, ev.LeaderStart) and one.node != 1)
+    assert 1_200_000 < successor.time_us < first(events, "node-stopped").time_us
+    assert "KAFKA_STORAGE_ERROR" in {event.error for event in events}
+
+
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        ("kill here at transaction.log-read for 1s", "at_point transaction.log-read: only the model has this point"),
+        ("move-controller standby-controller", "cannot inject move-controller"),
+        ("kill client 9 for 1s", "the run has only the clients 0 to 5"),
+    ],
+)
+def test_what_whole_kafka_lacks_is_refused_by_name(fencepost: Command, fault: str, words: str) -> None:
+    code, out, err = fencepost("real", "kafka", "--virtual-time", "--fault", fault)
+    assert (code, out, words in " ".join(err.split())) == (254, "", True), err
+
+
+def test_a_broker_is_restarted_if_it_is_unregistered_after_the_fault_has_ended(fencepost: Command) -> None:
+    events = valid_run(fencepost, "pause controllers at 1s for 800ms", "unregister-broker 3 at 1100ms for 100ms")
+    unregistered = [one for one in events if one.f == "unregister-broker" and one.type == OK][-1]
+    assert unregistered.time_us > 1_800_000
+    assert first(events, "node-started", unregistered.time_us).node == 3

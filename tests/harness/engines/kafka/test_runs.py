@@ -1,0 +1,274 @@
+"""Whole Kafka in virtual time, from the command line. CI runs one seed of each mode twice, and the rest is sampled."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+from documents import DOCS, assert_as_shown
+from prerequisites import providing
+
+from docs.transcripts import follow
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.real.run import lifecycle
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.history import read_history
+
+pytestmark = pytest.mark.needs("jdk25")
+REAL = ("real", "kafka", "--virtual-time", "--json")
+#: A transaction commits while the only replica of one of its partitions restarts. The next one aborts.
+LEADERLESS_MARKER = {
+    "duration": "11s",
+    "simulation": {"brokers": 3, "properties": {"transaction.state.log.num.partitions": "1"}},
+    "faults": ["pause broker 1 at 1500ms for 100ms", "shutdown leader audit-0 at 3300ms for 2500ms"],
+    "workload": [
+        {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3}
+        | {"configs": {}},
+        {"at": "600ms", "client": 0, "f": "create-topic", "key": "audit", "partitions": 1, "replication_factor": 1}
+        | {"configs": {"min.insync.replicas": "1"}},
+        {"at": "2s", "client": 1, "f": "init-transactions", "key": "app", "timeout_us": 20_000_000},
+        {"at": "3s", "client": 1, "f": "txn", "key": "app", "end": "commit"}
+        | {"steps": [["send", "orders", 0], ["send", "audit", 0], ["flush"], ["pause", 1_200_000]]},
+        {"at": "9s", "client": 1, "f": "txn", "key": "app", "end": "abort"}
+        | {"steps": [["send", "orders", 0], ["send", "audit", 0], ["flush"]]},
+    ],
+}
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Iterator[Command]:
+    monkeypatch.chdir(tmp_path)
+    yield in_process(monkeypatch, capsys)
+    jvms.close_kept_jvm()
+
+
+def release(version: str) -> tuple[str, str]:
+    with providing("kafka"):
+        kafka_artifacts(version)
+    return "--kafka-version", version
+
+
+def run(fencepost: Command, *arguments: str) -> tuple[dict[str, Any], list[Event]]:
+    _, out, err = fencepost(*REAL, *arguments)
+    assert out, err
+    report = json.loads(out)
+    return report, list(read_history(Path(report["run_directory"], "history.jsonl")).events)
+
+
+def assert_replays(fencepost: Command) -> None:
+    code, out, _ = fencepost("replay")
+    assert (code, out.split()[0]) == (0, "identical")
+
+
+def test_a_paused_controller_on_zookeeper_is_replaced_and_the_run_replays(fencepost: Command) -> None:
+    fault = ("--fault", "pause active-controller for 30s")
+    report, events = run(fencepost, *release("3.9.1"), "--mode", "zk", "--rate", "10", *fault)
+    assert report["verdict"] == "valid"
+    paused = next(event.node for event in events if event.f == "node-paused")
+    claims = [(event.node == paused, event.controller_epoch) for event in events if event.f == "controller-claimed"]
+    assert claims == [(True, 1), (False, 2)]
+    assert any(isinstance(event, ev.DescribeGroup) and event.type == OK for event in events)
+    logs = "".join(file.read_text() for file in Path(report["run_directory"], "logs").glob("20?.log"))
+    assert "Expiring session" in logs
+    assert "timeout of 18000ms exceeded" in logs
+    assert_replays(fencepost)
+
+
+@pytest.mark.conformance
+def test_a_controller_on_zookeeper_that_wakes_up_is_fenced(fencepost: Command) -> None:
+    faults = ("shutdown broker 2 at 4s for 3s", "pause active-controller at 6s for 4s", "delete-controller at 8s")
+    options = ("--mode", "zk", "--rate", "10", "--clients", "2", "--duration", "12s")
+    report, events = run(fencepost, *release("3.9.1"), *options, *(f"--fault={fault}" for fault in faults))
+    fencing = next(claim for claim in report["claims"] if claim["kind"] == "epoch-fencing")
+    assert (report["verdict"], fencing["outcome"]) == ("valid", "held")
+    refused = [event.error for event in events if isinstance(event, ev.RequestFenced)]
+    assert {"BADVERSION", "STALE_CONTROLLER_EPOCH"} & set(refused)
+
+
+def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Command) -> None:
+    """The failure is repeated in a fresh JVM, or it would be UNKNOWN."""
+    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
+    report, events = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
+    assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "TxnAtomicity")
+    assert "failover" not in report["violations"][0]["message"]
+    because = report["violations"][0]["because"]
+    assert "got no marker in audit-0" in because[-1]
+    assert all("audit-0" in step for step in because if "leader" in step)
+    # With a tenth of Kafka's timeouts, the quorum must not keep electing.
+    assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
+    debugger = [sys.executable, "-m", "fencepost", "debug"]
+    shown = subprocess.run(debugger, input="back fault\nshow\n", capture_output=True, text=True, check=True).stdout
+    assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", "state leader"))
+    assert_replays(fencepost)
+
+
+@pytest.mark.conformance
+def test_that_failure_shrinks_and_an_earlier_release_lacks_it(fencepost: Command) -> None:
+    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
+    stored = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")[0]["run_directory"]
+    code, out, _ = fencepost("shrink", "--json", "--budget", "10m")
+    assert (code, [fault["kind"] for fault in json.loads(out)["faults"]]) == (0, ["shutdown"])
+    assert json.loads(out)["part"] == "4 of 5 operations"
+    assert_replays(fencepost)
+    assert fencepost("convert", "--to", "pytest", "-o", "test_stored.py")[0] == 0
+    tested = subprocess.run([sys.executable, "-m", "pytest", "test_stored.py"], capture_output=True, text=True)
+    assert (tested.returncode, "TxnAtomicity" in tested.stdout) == (1, True), tested.stdout
+    assert run(fencepost, *release("4.2.0"), "--schedule", stored)[0]["verdict"] == "valid"
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(("point", "verdict"), [("syncing:log", "invalid"), ("synced:log", "valid")])
+def test_a_power_loss_before_a_rolled_segment_is_synced_loses_records(
+    fencepost: Command, point: str, verdict: str
+) -> None:
+    schedule = (DOCS / "findings" / "gap-after-roll.json").read_text()
+    Path("schedule.json").write_text(schedule.replace("syncing:log", point))
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
+    is_lost = "NoAckedRecordLost" in [violation["rule"] for violation in report["violations"]]
+    assert (report["verdict"], is_lost) == (verdict, verdict == "invalid")
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(("point", "verdict"), [("syncing:log", "invalid"), ("synced:log", "valid")])
+def test_a_gap_in_its_metadata_log_keeps_a_broker_from_starting(fencepost: Command, point: str, verdict: str) -> None:
+    schedule = (DOCS / "findings" / "gap-in-metadata-log.json").read_text()
+    Path("schedule.json").write_text(schedule.replace("syncing:log", point))
+    rolling = "--broker-property", "metadata.log.segment.ms=2000"
+    report, _ = run(fencepost, *release("4.4.0"), *rolling, "--seed", "1", "--schedule", "schedule.json")
+    hangs = "ServerEventuallyReturns" in [violation["rule"] for violation in report["violations"]]
+    assert (report["verdict"], hangs) == (verdict, verdict == "invalid")
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(("fault", "verdict"), [("power-loss", "invalid"), ("kill", "valid")])
+def test_a_broker_leads_with_a_shortened_log_before_it_has_registered(
+    fencepost: Command, fault: str, verdict: str
+) -> None:
+    schedule = (DOCS / "findings" / "unregistered-leader.json").read_text()
+    Path("schedule.json").write_text(schedule.replace('"power-loss ', f'"{fault} '))
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
+    diverges = "StrongIsr" in [violation["rule"] for violation in report["violations"]]
+    assert (report["verdict"], diverges) == (verdict, verdict == "invalid")
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrEventuallyConverges"]), (1, [])])
+def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, offset: int, rules: list[str]) -> None:
+    schedule = (DOCS / "findings" / "mid-batch-start.json").read_text()
+    Path("schedule.json").write_text(schedule.replace('"offset": 4', f'"offset": {offset}'))
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
+    assert [violation["rule"] for violation in report["violations"]] == rules
+    assert report["verdict"] == ("invalid" if rules else "valid")
+
+
+@pytest.mark.conformance
+@pytest.mark.exhaustive
+def test_a_broker_whose_snapshot_is_refused_never_starts(fencepost: Command) -> None:
+    schedule = str(DOCS / "findings" / "refused-snapshot.json")
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--controllers", "1", "--schedule", schedule)
+    assert [violation["rule"] for violation in report["violations"]] == ["ServerEventuallyReturns"]
+    assert '"this.unalignedRecords" is null' in Path(report["run_directory"], "logs", "101.log").read_text()
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(
+    ("version", "options"),
+    [
+        ("3.9.1", ("--mode", "kraft", "--combined", "--workload", "transactions")),
+        ("3.9.1", ("--mode", "zk", "--workload", "transactions")),
+        ("4.0.0", ("--consumer-property", "group.protocol=consumer")),
+        ("4.2.0", ("--workload", "transactions", "--consumer-property", "group.protocol=consumer")),
+        ("4.4.0", ("--consumer-property", "enable.auto.commit=true")),
+    ],
+)
+def test_a_seed_has_one_history_whatever_ran_before_it(
+    fencepost: Command, version: str, options: tuple[str, ...]
+) -> None:
+    options = (*release(version), *options, "--duration", "20s", "--rate", "30", "--faults", "kill,isolate,pause")
+    first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in "121")
+    assert first["digest"] == again["digest"] != other["digest"]
+    # A short run need not inject each kind.
+    assert not [one for report in (first, other) for one in report["gaps"] if one["kind"] != "fault-missed"]
+    assert first["violations"] == other["violations"] == []
+
+
+@pytest.mark.conformance
+def test_faults_hit_clients_and_a_blocked_partition_stops_no_other(fencepost: Command) -> None:
+    faults = ("kill client 0 at 8s for 2s", "pause client 1 at 8s for 2s", "pause leader orders-0 at 12s for 5s")
+    faults += ("pause brokers at 7800ms for 300ms",)  # so that the kill meets an open request
+    # With acks=all, every partition would wait for the paused broker.
+    options = "--producer-property", "acks=1", *(word for fault in faults for word in ("--fault", fault))
+    report, events = run(fencepost, *release("4.2.0"), *options)
+    assert report["verdict"] == "valid"
+
+    def writers(from_s: float, to_s: float, type_: str) -> set[int]:
+        writes = (one for one in events if isinstance(one, ev.Produce) and one.type == type_)
+        return {write.process % 6 for write in writes if from_s * 1e6 < write.time_us < to_s * 1e6}
+
+    assert writers(8, 10, INVOKE) == {2, 3, 4, 5}
+    assert writers(15, 17, OK) == writers(10, 12, OK) == {0, 1, 2, 3, 4, 5}
+    assert any(event.error == "CRASHED" and event.type in (INFO, "fail") for event in events)
+
+
+@pytest.mark.conformance
+def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
+    release("3.9.1")
+    assert_as_shown(follow(DOCS / "clusters" / "real-brokers.md", tmp_path, section="In virtual time"))
+
+
+@pytest.mark.conformance
+def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
+    monkeypatch.setattr(lifecycle, "first_difference", lambda *_: 0)
+    report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
+    assert report["verdict"] == "unknown"
+    assert "in a fresh JVM, it differs from event 0 on" in json.dumps(report["gaps"])
+    assert fencepost("check")[0] == 2
+
+
+@pytest.mark.conformance
+def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Command) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("fencepost.harness.engines.kafka.hosts.address_of", lambda node: f"192.0.2.{node % 200}")
+        report, _ = run(fencepost, *release("4.2.0"), "--fault", "pause broker 1 for 1s")
+    assert report["verdict"] == "unknown"
+    assert "which is outside of the simulation" in json.dumps(report["gaps"])
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("--workload", "share"), "--workload share: cannot be used with --virtual-time"),
+        (("--upgrade-to", "4.4.0"), "--upgrade-to: cannot be used with --virtual-time"),
+        (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
+        (("--kafka-version", "3.8.1"), "Kafka 3.8.1 is too old; use 3.9 or later"),
+        (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "needs Kafka 4.0 or later"),
+        (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
+        (("--fault", "full-disk broker 1 for 1s"), "cannot inject full-disk"),
+        (("--faults", "kill,torn-tail"), "cannot inject torn-tail"),
+        (("--fault", "kill broker 1 for 1s", "--faults", "kill"), "--faults: cannot be used with --fault"),
+        (("--server-properties", "server.properties"), "would store my.plugin.token"),
+        (("--broker-property", "fencepost.raft.prevote=false"), "fencepost.raft.prevote has no effect"),
+        (("--mode", "zk", "--consumer-property", "offsets.storage=zookeeper"), "offsets.storage has no effect"),
+        (("--schedule", "faults.json", "--topic-config", "compression.type=gzip"), "the setting compression.type"),
+        (("--workload", "transactions", "--clients", "2"), "transactions need at least 3"),
+    ],
+)
+def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
+    release("4.4.0")
+    release("3.9.1")
+    Path("faults.json").write_text('["kill broker 1 at 1s for 1s"]')
+    Path("server.properties").write_text("min.insync.replicas=2\nmy.plugin.token=sesame-1\n")
+    code, out, err = fencepost(*REAL, *arguments)
+    assert (code, out, words in err.splitlines()[-1], "sesame" in err) == (254, "", True, False), err
+
+
+def test_it_needs_no_client_library_for_python() -> None:
+    hidden = "import sys; sys.modules.update(kafka=None, confluent_kafka=None, kazoo=None)"
+    subprocess.run([sys.executable, "-c", f"{hidden}; import fencepost.harness.cli.commands.real.virtual"], check=True)
