@@ -7,7 +7,7 @@ and for all failures of a campaign. They run the smallest spec once more in full
 
 import contextlib
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -31,6 +31,7 @@ from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_part
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.user_rule import require_code
+from fencepost.nemesis.generators.selection import selected_kinds
 
 
 def shrink_run(
@@ -42,12 +43,14 @@ def shrink_run(
     jobs: int = 1,
     plugins: Sequence[Plugin] = (),
     kafka_code: KafkaCode | None = None,
+    selected: Collection[str] = (),
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
     rule: the rule that must stay broken; None means the first of the lowest layer.
     jobs: the number of processes.
     plugins, kafka_code: those that the run names, with their code.
+    selected: the kinds of fault that the result may have, beside those of the run.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     report = stored_report(run_directory)
@@ -72,6 +75,7 @@ def shrink_run(
             progress=progress,
             jobs=jobs,
             digest=report.digest,
+            selected=selected,
         )
     except FencepostError as error:
         # If the simulator's code has changed since the run was stored, name that as the likely cause.
@@ -94,6 +98,7 @@ def shrink_spec(
     progress: Callable[[Shrinker], None],
     jobs: int = 1,
     digest: str | None = None,
+    selected: Collection[str] = (),
 ) -> Shrunk:
     """Shrink the complete spec of a failing run, as `shrink_run` does.
 
@@ -102,7 +107,7 @@ def shrink_spec(
     """
     interrupted, unstored = False, None
     with CandidateRunner(jobs) as runner:
-        shrinker = begin(spec, rule, budget_seconds, progress, runner)
+        shrinker = begin(spec, rule, budget_seconds, progress, runner, selected)
         try:
             shrink(shrinker)
         except KeyboardInterrupt:
@@ -154,7 +159,8 @@ def shrink_failures(
     hunted = campaign.found() if campaign.config.sought else []
     if hunted:
         firsts = {campaign.sought_rules(hunted[0])[0]: hunted[0]}
-    shrunk = {}
+    draw_from, shrunk = campaign.config.subject.about.draw_from, {}
+    selected = () if draw_from is None else selected_kinds(draw_from, campaign.config.spec.mode)
     for rule, outcome in firsts.items():
         store = campaign.config.store
         if unrepeatable := [gap.message for gap in outcome.gaps if gap.kind == GapKind.NOT_DETERMINISTIC]:
@@ -171,9 +177,12 @@ def shrink_failures(
                     jobs,
                     campaign.config.spec.plugins,
                     kafka_code=campaign.config.kafka_code,
+                    selected=selected,
                 )
             elif outcome.spec is not None:
-                shrunk[rule] = shrink_spec(outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)
+                shrunk[rule] = shrink_spec(
+                    outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs, selected=selected
+                )
         except KeyboardInterrupt:
             continue
         except FencepostError as error:

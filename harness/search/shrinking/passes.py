@@ -8,7 +8,7 @@ that `remains` is permanent. `shrinker.best` is the result of the last accepted 
 each fault that was injected to its time and node.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, takewhile
 from operator import attrgetter
@@ -294,15 +294,24 @@ def simplify_faults(shrinker: Shrinker) -> None:
             faults[position] = changed
             return shrinker.accepts(faults=faults)
 
-        _simplify_fault(lambda position=position: shrinker.spec.schedule[position], change)  # type: ignore[misc]
+        def current(position: int = position) -> Fault:
+            return shrinker.spec.schedule[position]
+
+        _simplify_fault(current, change, shrinker.kinds)
 
 
-def _simplify_fault(current: Callable[[], Fault], change: Callable[[Fault], bool]) -> None:
+def _milder_kinds(kind: str) -> Iterator[str]:
+    """Yield the kinds that may take the place of this one, the mildest last."""
+    while (milder := KINDS[kind].milder) is not None:
+        yield (kind := milder)
+
+
+def _simplify_fault(current: Callable[[], Fault], change: Callable[[Fault], bool], kinds: Collection[str]) -> None:
     def simplify(**fields: Any) -> bool:
         simpler = replace(current(), **fields)
         return simpler != current() and change(simpler)
 
-    while (milder := KINDS[current().kind].milder) is not None:
+    for milder in [kind for kind in _milder_kinds(current().kind) if kind in kinds]:
         takes = (*KINDS[milder].needs, *KINDS[milder].may, *KINDS[milder].ignores)
         if not simplify(kind=milder, **dict.fromkeys(name for name in FIELDS if name not in takes)):
             break

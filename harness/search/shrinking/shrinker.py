@@ -9,7 +9,7 @@ propose changes to it, as in `shrinker.accepts(faults=fewer)`. This module only 
 
 import json
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
@@ -164,6 +164,7 @@ class Shrinker:
     began, budget_seconds: the start and the limit in wall-clock time.
     runs, most_runs: the number of runs so far, and its limit.
     first_seed, seeds: each candidate is tried with `seeds` seeds from `first_seed` on; the best run's seed comes first.
+    kinds: the kinds of fault that the user has asked for. A fault is replaced by a milder one only among these.
     """
 
     rule: str
@@ -177,6 +178,7 @@ class Shrinker:
     first_seed: int = 0
     seeds: int = 1
     most_runs: int | None = None
+    kinds: frozenset[str] = frozenset()
     _tried: set[str] = field(default_factory=set)
 
     @property
@@ -293,9 +295,17 @@ class Shrunk:
 
 
 def begin(
-    spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], runner: CandidateRunner
+    spec: RunSpec,
+    rule: str,
+    budget_seconds: float,
+    progress: Callable[[Shrinker], None],
+    runner: CandidateRunner,
+    selected: Collection[str] = (),
 ) -> Shrinker:
-    """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule."""
+    """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule.
+
+    selected: the kinds of fault that the result may have, beside those of the spec.
+    """
     # `draws` is the number of a fault's random stream, by default its position. Pin it, so that removing one fault does
     # not change the random choices of the others.
     numbered = [replace(fault, draws=stream_number(fault, position)) for position, fault in enumerate(spec.schedule)]
@@ -303,4 +313,5 @@ def begin(
     failure = attempt(CandidateSpec(spec.with_schedule(numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")
-    return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, began, first_seed=spec.seed)
+    size, kinds = size_of(failure.spec), frozenset(fault.kind for fault in failure.spec.schedule).union(selected)
+    return Shrinker(rule, failure, budget_seconds, progress, size, runner, began, first_seed=spec.seed, kinds=kinds)

@@ -183,6 +183,19 @@ def test_removing_a_name_removes_the_faults_that_refer_to_it():
     assert "name" not in shrinker.spec.faults[0]
 
 
+@pytest.mark.parametrize(
+    ("selected", "left"), [((), "power-loss"), (("kill",), "kill"), (("pause",), "pause"), (("kill", "pause"), "pause")]
+)
+def test_a_fault_becomes_only_a_milder_kind_that_was_selected(selected, left):
+    needless = Fault("power-loss", 1000, 700_000, target="broker")
+    with CandidateRunner(1) as runner:
+        shrinker = begin(
+            FAILING.with_schedule([needless, FAILING.schedule[2]]), RULE, 60, lambda _: None, runner, selected
+        )
+        simplify_faults(shrinker)
+    assert [fault.kind for fault in shrinker.spec.schedule] == [left, "isolate"]
+
+
 def test_generated_settings_are_removed_and_given_ones_stay():
     given, drawn = {"auto.leader.rebalance.enable": "false"}, {"replica.lag.time.max.ms": "1000"}
     faults = [
