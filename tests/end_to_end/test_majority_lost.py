@@ -8,11 +8,12 @@ from locations import ROOT
 
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 
 PAGE = (ROOT / "docs" / "clusters" / "migrate.md").read_text(encoding="utf-8")
 SCHEDULE = re.findall(r"```json\n(.*?)```", PAGE.partition("## If a majority is lost")[2], re.DOTALL)[0]
-SPEC = RunSpec(1, duration_us=5_000_000, faults=asked(read_schedule(json.loads(SCHEDULE), "the page")))
+FAULTS = asked(read_schedule(json.loads(SCHEDULE), "the page"))
+SPEC = RunSpec(1, duration_us=5_000_000, faults=FAULTS, properties={"fencepost.quorum.dynamic": "true"})
 
 
 def test_it_does_what_the_page_says() -> None:
@@ -21,10 +22,7 @@ def test_it_does_what_the_page_says() -> None:
     assert "majority-lost" in [excuse.reason for each in result.results for excuse in each.excused]
 
 
-def test_other_runs_keep_a_static_quorum() -> None:
-    for spec in (
-        replace(SPEC, faults=SPEC.faults[:1]),
-        replace(SPEC, workload=[]),
-        replace(SPEC, profile="as-configured"),
-    ):
-        assert with_required_quorum(spec) == spec
+def test_wiped_disks_do_not_make_the_quorum_dynamic() -> None:
+    result = run(replace(SPEC, properties={}))
+    assert not config_of(result.spec).kafka.quorum_dynamic
+    assert "majority-lost" not in [excuse.reason for each in result.results for excuse in each.excused]

@@ -21,6 +21,7 @@ from fencepost.harness.simulation.spec.generated_cluster import (
     release_of,
     with_generated_cluster,
 )
+from fencepost.harness.simulation.spec.implied_settings import implied_settings
 from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.modes import HistoryMode
@@ -52,7 +53,7 @@ class ClusterUnderTest:
 
     is_own: the user configured the cluster, its topics or its producers.
     times_divided_by: the factor by which all times are shortened; 1 if they are not.
-    surprises: unexpected effects of combinations of settings, one line each.
+    surprises: the settings that a fault implies, and unexpected effects of combinations of settings, one line each.
     drawn: descriptions of the parts of the cluster that the seed generated.
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
@@ -135,7 +136,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         is_own=is_own,
         times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
         settings=tuple(settings),
-        surprises=tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)),
+        surprises=(*implied_settings(spec), *interaction_warnings(config, spec.properties, spec.shape.brokers)),
         drawn=tuple(drawn),
         varies=spec.draws_cluster,
         model=model_of(spec),

@@ -34,7 +34,6 @@ from fencepost.histories.workload import Op
 from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.effective import (
-    AS_CONFIGURED,
     SHORTENED,
     EffectiveConfig,
     effective_config,
@@ -51,7 +50,6 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.steps import Procedure
 from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.core.targets import members, wanted_count
 from fencepost.nemesis.generators.registry import SINGLE_SEED
 from fencepost.nemesis.generators.role_episodes import ROLE_SEEDS
 from fencepost.nemesis.generators.selection import ALL, use_of
@@ -454,33 +452,18 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
 
 
 def with_required_quorum(spec: RunSpec) -> RunSpec:
-    """Return the spec with a dynamic quorum if its faults change the voters or destroy a majority of them.
-
-    An explicit setting of the user is kept.
-    """
+    """Return the spec with a dynamic quorum if its faults change the voters. A setting of the user is kept."""
     if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
         return spec
-    generated = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
-    if not any(has_trait(name.strip(), Trait.CHANGES_VOTERS) for name in generated) and not _loses_majority(spec):
+    if not any(has_trait(kind, Trait.CHANGES_VOTERS) for kind in fault_kinds(spec)):
         return spec
     return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
 
 
-def _loses_majority(spec: RunSpec) -> bool:
-    """Whether a hand-written schedule wipes the disks of at least two controllers, and at least half of them.
-
-    A static quorum would not lose them, because a controller with an empty disk votes again. A stored spec, which has
-    a workload, and a cluster from the user's files keep the quorum that they have.
-    """
-    if spec.workload is not None or spec.procedure is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
-        return False
-    wiping = [fault for fault in spec.schedule if has_trait(fault.kind, Trait.WIPES_DISK) and fault.asked]
-    targets = [member for fault in wiping for member in members(fault.target)]
-    # A target names a node by its id, or by a role such as the active controller.
-    by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
-    by_role = [target for target in targets if target.get("role", "").endswith(("controller", "server"))]
-    wiped = len(by_id) + sum(wanted_count(target, spec.shape.controllers) for target in by_role)
-    return wiped >= 2 and 2 * wiped >= spec.shape.controllers
+def fault_kinds(spec: RunSpec) -> list[str]:
+    """Return the kinds of the spec's faults, or the entries of `--faults` if the faults are yet to be generated."""
+    names = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
+    return list(dict.fromkeys(map(str.strip, names)))
 
 
 def forced_in_header(faults: Sequence[Fault]) -> Header:

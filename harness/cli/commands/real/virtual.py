@@ -45,8 +45,8 @@ from fencepost.harness.results.runs.store import check_store
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.schedules.schedule_file import given_schedule
 from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE, fault_obstacles, unsupported_in
+from fencepost.harness.simulation.spec.implied_settings import dynamic_quorum_notes
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASES
 from fencepost.model.configuration.releases import listed_release
@@ -136,8 +136,9 @@ def _of_options(options: RealKafkaOptions, stored: VirtualSetup | None = None) -
     earlier = None if stored is None else stored.selection
     setup = replace(setup, selection=request.selection if request.faults is None else earlier)
     setup = replace(setup, draws_cluster=request.faults is None and not is_described)
-    if mode == "kraft" and any(has_trait(kind, Trait.CHANGES_VOTERS) for kind in _kinds(request)):
+    if mode == "kraft" and DYNAMIC_QUORUM not in servers and (notes := dynamic_quorum_notes(_kinds(request))):
         setup = replace(setup, servers={DYNAMIC_QUORUM: "true", **servers})
+        request = request._replace(notes=(*request.notes, *notes))
     return setup, class_path, request
 
 
