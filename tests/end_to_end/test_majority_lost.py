@@ -4,6 +4,7 @@ import json
 import re
 from dataclasses import replace
 
+import pytest
 from locations import ROOT
 
 from fencepost.harness.checked_run.run import run
@@ -26,3 +27,12 @@ def test_wiped_disks_do_not_make_the_quorum_dynamic() -> None:
     result = run(replace(SPEC, properties={}))
     assert not config_of(result.spec).kafka.quorum_dynamic
     assert "majority-lost" not in [excuse.reason for each in result.results for excuse in each.excused]
+
+
+@pytest.mark.parametrize("is_dynamic", ["false", "true"])
+def test_wiping_all_controllers_is_a_violation_in_either_kind_of_quorum(is_dynamic: str) -> None:
+    wipe = {"kind": "wiped-disk", "at": "2s", "duration": "1s", "target": "controllers"}
+    faults = asked(read_schedule([wipe], "the test"))
+    result = run(replace(SPEC, faults=faults, properties={"fencepost.quorum.dynamic": is_dynamic}))
+    assert result.verdict == "invalid"
+    assert "CommittedMetadataKept" in [violation.rule for each in result.results for violation in each.violations]

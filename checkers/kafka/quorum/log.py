@@ -12,6 +12,8 @@ Examples of violations:
   set, and how far each voter has synced is read from its disk. As released, a single voter always commits just before
   its fsync (ONLY-VOTER-UNSYNCED). That is counted as not checked, and is a violation once a power loss takes the batch.
 - LeaderCompleteness: leader 1 commits offset 7 in epoch 3. Voter 2 lacks offset 7 and wins epoch 4.
+- CommittedMetadataKept: voters 1 and 2 have committed offset 7, and both disks are wiped before voter 3 has fetched it.
+  The brokers' copies do not count, because no broker can be elected.
 - CommittedThroughOwnEpoch: the leader of epoch 4 moves its high watermark to the end of a batch of epoch 2, which a
   majority has (Raft 5.4.2, KAFKA-12619). A voter with a batch of epoch 3 there could still be elected.
 - ConsistentCommittedData: that voter is elected, and replaces the committed batch.
@@ -33,7 +35,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, WITH_QUORUM, Layer, Rule
+from fencepost.checkers.core.rule import KRAFT, MECHANISM, MESSAGES_AND_FILES, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -77,6 +79,15 @@ COMPLETENESS = Rule(
     "A new leader of the quorum has all metadata that was committed in earlier epochs.",
     "Raft",
     modes=WITH_QUORUM,
+    layer=Layer.CONSENSUS,
+    refutes=(ClaimKind.METADATA_CONSISTENCY,),
+    evidence=MESSAGES_AND_FILES,
+)
+KEPT = Rule(
+    "CommittedMetadataKept",
+    "At least one voter has all committed metadata on its disk.",
+    "Raft",
+    modes=(KRAFT,),  # the rollback of a migration discards the quorum
     layer=Layer.CONSENSUS,
     refutes=(ClaimKind.METADATA_CONSISTENCY,),
     evidence=MESSAGES_AND_FILES,
@@ -140,7 +151,17 @@ class RaftLogRules(BaseChecker):
 
     name = "raft-log"
     claim = ClaimKind.REPLICATED_LOGS
-    rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE, OWN_EPOCH)
+    rules = (
+        LOG_MATCHING,
+        MAJORITY,
+        COMPLETENESS,
+        CONSISTENT,
+        MONOTONIC,
+        NO_TRUNCATION,
+        NO_ILLEGAL_STATE,
+        OWN_EPOCH,
+        KEPT,
+    )
     due = MappingProxyType(
         {
             LOG_MATCHING: ev.RaftAppend,
@@ -297,6 +318,8 @@ class RaftLogRules(BaseChecker):
             return
         log = self._ledger.log(event.node)
         wiped, from_offset = event.wiped, event.from_offset
+        last = None if self._furthest is None else self._furthest.last
+        had_last = last is not None and log.holds(last)
         dropped = log.truncate(from_offset)
         if wiped:
             log.snapshot_end = 0
@@ -306,6 +329,22 @@ class RaftLogRules(BaseChecker):
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         if self._note_loss(event, dropped, wiped) and not wiped and self._furthest is not None:
             self._check_still_held(event, log.end, self._furthest)
+        if wiped and had_last and self._furthest is not None and self.header.mode in KEPT.modes:
+            self._check_copy_left(event, self._furthest)
+
+    def _check_copy_left(self, event: ev.DiskLost, furthest: Commit) -> None:
+        """Check that a wiped disk was not the last with the committed batches. A dynamic quorum elects nobody then."""
+        batch = furthest.last
+        assert batch is not None
+        self.compared(KEPT)
+        copies = (*map(self._ledger.log, (*furthest.voters, *self.state.voters.in_force)), *self._backups.values())
+        if not any(log.holds(batch) for log in copies):
+            message = (
+                f"At {seconds(event.time_us)} voter {event.node} lost the last copy of the metadata batch at offset "
+                f"{batch.base} of epoch {batch.epoch}. Leader {furthest.node} had committed everything below offset "
+                f"{furthest.end}."
+            )
+            self._report_loss(KEPT, message, event, batch, (furthest.event,))
 
     @handles()
     def _on_backup(self, event: ev.DiskCopied | ev.DiskRestored) -> None:
@@ -530,7 +569,7 @@ class RaftLogRules(BaseChecker):
         self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
-        losses = self._ledger.explaining_losses(batch, forgotten=rule != MAJORITY)
+        losses = self._ledger.explaining_losses(batch, forgotten=rule not in (MAJORITY, KEPT))
         cause = NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))

@@ -4,9 +4,9 @@ import pytest
 from written_history import WrittenHistory
 
 
-def committed_by_leader_1(voters: int = 3, holders: tuple[int, ...] = (1, 2)) -> WrittenHistory:
+def committed_by_leader_1(voters: int = 3, holders: tuple[int, ...] = (1, 2), **header) -> WrittenHistory:
     """Voter 1 leads epoch 1; its batches at 0 and 1 are held by `holders` and committed."""
-    history = WrittenHistory(voters)
+    history = WrittenHistory(voters, **header)
     history.state(1, "leader", 1)
     for voter in holders:
         history.append(voter, 1, (0, 1, "a"), (1, 1, "b"))
@@ -255,6 +255,25 @@ def test_truncating_below_the_high_watermark(high_watermark, rules):
     value = {"end_offset": 1, "old_end_offset": 2, "high_watermark": high_watermark}
     history.observe("raft-truncate", 2, value, leader_epoch=2)
     assert history.rules() == rules
+
+
+# --- CommittedMetadataKept --------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("holders", "broken"), [((1, 2), ["CommittedMetadataKept"]), ((1, 2, 3), [])])
+def test_a_written_fault_must_not_wipe_the_last_copy_of_committed_metadata(holders, broken):
+    history = committed_by_leader_1(holders=holders, asked=["wiped-disk"])
+    history.fault("wiped-disk", {"nodes": [1, 2], "asked": True})
+    for voter in (1, 2):
+        history.lose_power(voter, "__cluster_metadata-0", from_offset=0, end_offset=2, wiped=True)
+    assert history.rules() == broken
+
+
+def test_the_last_copy_that_no_written_fault_wipes_is_lost_by_design():
+    history = committed_by_leader_1()
+    for voter in (1, 2):
+        history.lose_power(voter, "__cluster_metadata-0", from_offset=0, end_offset=2, wiped=True)
+    assert (history.rules(), history.excuses()) == ([], ["quorum-lost-its-disks"])
 
 
 # --- losses by design -------------------------------------------------------------------------------------------------
