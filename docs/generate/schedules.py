@@ -149,10 +149,13 @@ of the run. `fencepost run` prints which rules were suspended, from when, and wh
 
 A fault that destroys no durable data, such as a power loss of the whole quorum, suspends no rules."""
 
+_OF_PLANE = {"administration": "A request is retried through other brokers, as by Kafka's admin client.\n\n"}
+
 
 def render() -> str:
     planes = [
-        f"### {plane.capitalize()}\n\n" + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
+        f"### {plane.capitalize()}\n\n{_OF_PLANE.get(plane, '')}"
+        + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
         for plane in PLANES
     ]
     fields = [f"- `{name}` ({field.type.allowed}): {field.meaning}." for name, field in FIELDS.items()]

@@ -12,6 +12,7 @@ makes the broker find the current leader. Without it, the broker would keep send
 from typing import Any
 
 from fencepost.histories.event import FAIL, OK
+from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.partition_names import split_partition
 from fencepost.histories.vocabulary.operations import ALL_BROKERS
 from fencepost.histories.workload import Op
@@ -114,7 +115,12 @@ class Administrator:
             return
         error = errors.DISCONNECTED if response is None else str(response.error)
         definite = client.settle(operation, ADMINISTRATION, error)
-        if operation.data.retry and not definite and error not in BY_STATE:
+        # A workload's creation waits for brokers that are still starting. The operator's tool reports the refusal.
+        is_refused = error in BY_STATE or (error, client.index) == (
+            errors.INVALID_REPLICATION_FACTOR,
+            OPERATORS_PROCESS,
+        )
+        if operation.data.retry and not definite and not is_refused:
             client.try_later(operation, self._write, operation)
         else:
             client.refuse(operation, ADMINISTRATION, error)

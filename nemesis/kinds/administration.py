@@ -1,6 +1,6 @@
 """Administrative operations that an operator requests while other faults are active.
 
-The operator has a client of its own (`Cluster.administer`), so the history has the operation and its answer. The fault
+The operator has a client of its own (`Injection.request`), so the history has the operation and its answer. The fault
 event only records the request. The cluster decides whether it takes effect.
 """
 
@@ -39,7 +39,7 @@ class AdministrationKind(Kind):
             injection.skip(operation)
             return
         injection.record([])
-        injection.cluster.administer(operation)
+        injection.request(operation)
 
     def operation(self, injection: Injection) -> Op | str:
         """Return the operation to request, or the reason why the fault is skipped."""
@@ -49,8 +49,6 @@ class AdministrationKind(Kind):
 @kind
 class ReassignPartition(AdministrationKind):
     """Reassigns `partition` to `replicas`, or by default to random brokers, with the same replication factor.
-
-    The request is retried through other brokers until the controller responds.
 
     Stands for: an operator or Cruise Control moves load (kafka-reassign-partitions).
     """
@@ -67,12 +65,12 @@ class ReassignPartition(AdministrationKind):
     def operation(self, injection: Injection) -> Op | str:
         cluster, partition = injection.cluster, str(injection.fault.partition)
         if injection.fault.replicas is not None:
-            return Op("reassign", key=partition, replicas=list(injection.fault.replicas), retry=True)
+            return Op("reassign", key=partition, replicas=list(injection.fault.replicas))
         count = len(cluster.replicas_of(partition))
         if not count:
             return SkipReason.of("no running broker knows {partition}", partition=partition)
         replicas = injection.rng.shuffled(sorted(cluster.brokers))[:count]
-        return Op("reassign", key=partition, replicas=replicas, retry=True)
+        return Op("reassign", key=partition, replicas=replicas)
 
 
 @kind
@@ -203,9 +201,7 @@ class AlterConfig(AdministrationKind):
     def undo(self, injection: Injection) -> None:
         """Delete the override. An earlier override is not restored, because its value is not known."""
         name = str(injection.fault.setting).partition("=")[0]
-        injection.cluster.administer(
-            Op("alter-config", key=str(injection.fault.topic), name=name, value=None, retry=True)
-        )
+        injection.request(Op("alter-config", key=str(injection.fault.topic), name=name, value=None))
 
 
 @kind
@@ -243,7 +239,7 @@ class AddBroker(Kind):
         former = injection.cluster.replicas_of(partition)
         if former:
             replicas = [injection.state, *(broker for broker in former if broker != injection.state)][: len(former)]
-            injection.cluster.administer(Op("reassign", key=partition, replicas=replicas))
+            injection.request(Op("reassign", key=partition, replicas=replicas))
 
 
 class MembershipKind(ProcessKind):
@@ -265,12 +261,12 @@ class MembershipKind(ProcessKind):
     def unregister(injection: Injection) -> None:
         """Unregister the broker. In ZooKeeper mode there is nothing to do: the registration ends with the session."""
         if injection.cluster.controllers:
-            injection.cluster.administer(_unregistration(injection))
+            injection.request(_unregistration(injection))
 
     @staticmethod
     def withdraw_unregistration(injection: Injection) -> None:
         """Withdraw the request to unregister, in case the operator has not sent it yet."""
-        injection.cluster.withdraw(_unregistration(injection))
+        injection.withdraw(_unregistration(injection))
 
 
 def _unregistration(injection: Injection) -> Op:

@@ -26,6 +26,7 @@ from typing import Any, ClassVar, Protocol, TypeVar
 
 from fencepost.histories.fault_traits import TRAITS, TRAITS_BY_PLANE, Trait
 from fencepost.histories.modes import Mode
+from fencepost.histories.workload import Op
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -38,6 +39,8 @@ PLANES = tuple(TRAITS_BY_PLANE)
 CLIENT_PLANES = ("protocol", "dependency")
 #: The `example_options` of a kind that needs a real application.
 FOR_APPLICATIONS = "`fencepost exec`, in a --schedule file"
+
+_RETRIED = Op(retry=True)
 
 #: A directed link: source, destination.
 Link = tuple[int, int]
@@ -124,6 +127,14 @@ class Injection:
         """Undo `hold`. Return True if no other fault keeps the node in that condition."""
         self._holds[what, node] -= 1
         return self._holds[what, node] == 0
+
+    def request(self, operation: Op) -> None:
+        """Make the operator send a request. Like Kafka's admin client, it tries other brokers until it times out."""
+        self.cluster.administer(operation | _RETRIED)
+
+    def withdraw(self, operation: Op) -> None:
+        """Cancel a `request`, unless the operator has begun it."""
+        self.cluster.withdraw(operation | _RETRIED)
 
     def after(self, delay_us: int, step: Callable[["Injection"], None]) -> None:
         """Call `step` after `delay_us`, unless the fault has ended by then."""

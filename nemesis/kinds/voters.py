@@ -33,18 +33,18 @@ class VotersKind(Kind):
 
 
 def request_change(injection: Injection, f: str, node: int, directory: str) -> None:
-    """Request the operation `f`, and retry until the quorum has decided."""
-    injection.cluster.administer(_request(f, node, directory))
+    """Request the voter change `f`."""
+    injection.request(_request(f, node, directory))
 
 
 def _request(f: str, node: int, directory: str) -> Op:
-    return Op(f, key=str(node), directory=directory, retry=True)
+    return Op(f, key=str(node), directory=directory)
 
 
 def _reverse_change(injection: Injection, f: str, node: int, directory: str) -> None:
     """Withdraw the request if it has not been sent yet, and request the opposite."""
     opposite = {"add-controller": "remove-controller", "remove-controller": "add-controller"}[f]
-    injection.cluster.withdraw(_request(f, node, directory))
+    injection.withdraw(_request(f, node, directory))
     if f == "remove-controller":
         directory = injection.cluster.directory_of(node)
     request_change(injection, opposite, node, directory)

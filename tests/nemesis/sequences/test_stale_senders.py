@@ -132,7 +132,7 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
         (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
         (paused_controller, 2, "kraft", "KAFKA-14154", "IsrBoundedTime"),
         (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
-        (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
+        (repeated_deletion, 3, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
         (emptied_follower, 4, "kraft", "KAFKA-15221", "UncleanReplicaExcluded"),
         (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
     ],

@@ -88,18 +88,29 @@ def test_a_change_with_another_cause_is_no_effect(faults, operations):
     )
 
 
-@pytest.mark.parametrize(
-    ("node", "answer"), [(1, "got no answer"), (2, "got PREFERRED_LEADER_NOT_AVAILABLE")], ids=["lost", "refused"]
-)
-def test_the_controllers_own_election_is_no_effect(node, answer):
-    # The operator's request goes to broker 1.
-    topic = {**WORKLOAD[0], "assignments": [[node, 3]]}
-    faults = [f"kill {node} at 2s for 3s", at_4_s(FAULTS[2])]
+def test_the_controllers_own_election_is_no_effect():
+    topic = {**WORKLOAD[0], "assignments": [[2, 3]]}
+    faults = ["kill 2 at 2s for 3s", at_4_s(FAULTS[2])]
     settings = {"auto.leader.rebalance.enable": "true", "leader.imbalance.check.interval.seconds": "2"}
     result = run(RunSpec(1, duration_us=12_000_000, properties=settings, workload=[topic], faults=faults))
     leaders = [event.node for event in result.events if isinstance(event, ev.LeaderStart) and event.key == "audit-0"]
-    assert leaders == [node, 3, node]
-    assert f"{answer}, and had no effect" in str(missed(result.results))
+    assert leaders == [2, 3, 2]
+    assert "got PREFERRED_LEADER_NOT_AVAILABLE, and had no effect" in str(missed(result.results))
+
+
+@pytest.mark.parametrize("outage", ["kill", "pause"])
+@pytest.mark.parametrize("fault", [one for one in FAULTS if "election" not in one], ids=lambda fault: fault["kind"])
+def test_a_request_finds_a_live_broker(outage, fault):
+    # The operator tries broker 1 first.
+    result = simulated("kraft", [f"{outage} 1 at 2s for 9s", at_4_s(fault)])
+    _, answer, *_ = (event for event in result.events if (event.process or 0) >= OPERATORS_PROCESS)
+    assert answer.type == "ok"
+    assert answer.time_us < 11_000_000
+
+
+def test_a_refusal_of_the_live_broker_ends_the_request():
+    result = simulated("zk", ["kill 1 at 2s for 9s", at_4_s(FAULTS[4])])
+    assert "got INVALID_REPLICATION_FACTOR, and had no effect" in str(missed(result.results))
 
 
 def test_a_request_to_brokers_that_are_all_down_is_a_missed_fault():
