@@ -17,23 +17,12 @@ _COLOURS = {"zk": "tab:orange", "kraft": "tab:blue", "migration": "tab:green"}
 _INCHES_EACH = (4.8, 3.4)
 #: Stored in the metadata of each plot, so that it is recognised later.
 _TITLE = "fencepost compare"
-_PNG = rb"\x89PNG\r\n\x1a\n.{4}IHDR"
-_SVG = rb"<\?xml [^>]*>\s*<!DOCTYPE svg"
-#: Plots of version 0.1.0 may lack the title. Such an SVG is recognised by the labels of its axes. Such a PNG has no
-#: text to read, and is recognised by Matplotlib's name together with the size of one to five panels, in pixels.
-_UNTITLED_SIZES = b"|".join(
-    re.escape(struct.pack(">II", *size)) for size in ((480, 340), (960, 340), (960, 680), (960, 1020))
-)
+_PNG_MARK = b"tEXtTitle\0" + _TITLE.encode()
 _PLOT = OutputKind(
     "a plot",
-    b"|".join(
-        (
-            rb"%s.{0,400}tEXtTitle\0%s" % (_PNG, _TITLE.encode()),
-            rb"%s.{0,1000}<title>%s</title>" % (_SVG, _TITLE.encode()),
-            rb"%s(?:%s).{17}Software\0Matplotlib" % (_PNG, _UNTITLED_SIZES),
-            rb"%s(?=.*Matplotlib v)(?=.*<!-- partitions -->).*<!-- virtual seconds -->" % _SVG,
-        )
-    ),
+    # The length of a PNG chunk comes before its type, and excludes a longer title.
+    rb"\x89PNG\r\n\x1a\n.{4}IHDR.{0,400}%s" % re.escape(struct.pack(">I", len(_PNG_MARK) - 4) + _PNG_MARK)
+    + rb"|<\?xml [^>]*>\s*<!DOCTYPE svg.{0,1000}<title>%s</title>" % _TITLE.encode(),
 )
 
 

@@ -10,21 +10,17 @@ Figure = pytest.importorskip("matplotlib.figure").Figure
 pytestmark = pytest.mark.parametrize("name", ["plot.png", "plot.svg"])
 
 
-def save_untitled(path, inches, label):
-    figure = Figure(figsize=inches)
-    figure.add_subplot(xlabel="partitions", ylabel=label)
-    figure.savefig(path)
-
-
-def test_another_picture_of_matplotlib_is_refused(tmp_path, name):
-    save_untitled(tmp_path / name, (6.4, 4.8), "throughput")
+@pytest.mark.parametrize("metadata", [{}, {"Title": "fencepost compare, edited"}])
+def test_a_picture_that_only_resembles_a_plot_is_refused(tmp_path, name, metadata):
+    figure = Figure(figsize=(4.8, 3.4))
+    figure.add_subplot(xlabel="partitions", ylabel="virtual seconds")
+    figure.savefig(tmp_path / name, metadata=metadata)
     with pytest.raises(InputError, match="is not a plot that Fencepost wrote"):
         check_plot(tmp_path / name)
 
 
 @pytest.mark.soak
-def test_a_plot_without_a_title_is_replaced_and_then_recognised_by_its_title(tmp_path, name):
-    save_untitled(tmp_path / name, (4.8, 3.4), "virtual seconds")
+def test_a_plot_is_recognised_by_its_title(tmp_path, name):
     comparison = compare(ComparisonConfig((5,), ("broker-crash",), 1, 1), lambda _: None)
     with pytest.importorskip("matplotlib").rc_context({"savefig.dpi": 50, "svg.fonttype": "none"}):
         draw(comparison, tmp_path / name)
