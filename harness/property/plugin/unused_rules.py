@@ -1,6 +1,7 @@
 """Names each rule of a test file or a `conftest.py` that no run has checked. Defining a rule does not switch it on."""
 
 import os
+import re
 import sys
 from fnmatch import fnmatch
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from fencepost.harness.property.context import context
+from fencepost.harness.property.plugin.rule_users import EVERY_TEST, names_with_rule, users_in
 
 _FROM_WORKER = "fencepost_rules"
 
@@ -16,7 +18,7 @@ _FROM_WORKER = "fencepost_rules"
 class _Unused(NamedTuple):
     """A rule that one process has not checked.
 
-    tests: the ids of all tests that could use it, or None if pytest has collected only some of them.
+    tests: the ids of all tests that could use it, or None if pytest has not collected one of them.
     """
 
     file: str
@@ -26,11 +28,12 @@ class _Unused(NamedTuple):
 
 
 class UnusedRules:
-    """The hooks. The session fails for such a rule if all tests of its file, or below its `conftest.py`, have run."""
+    """The hooks. The session fails for such a rule, unless a test that did not run could have used it."""
 
     def __init__(self) -> None:
         self._collected: dict[Path, list[str]] = {}
         self._ran = set[str]()
+        self._has_tests = False
         self._of_workers: list[_Unused] = []
         self._checked = set[tuple[str, int, str]]()
         #: Each line of the summary, and whether it fails the session.
@@ -44,6 +47,7 @@ class UnusedRules:
         self._collected.setdefault(item.path.resolve(), []).append(item.nodeid)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._has_tests |= report.when == "call" or report.skipped
         if report.when == "call" and (report.passed or hasattr(report, "wasxfail")):
             self._ran.add(report.nodeid)
 
@@ -64,7 +68,7 @@ class UnusedRules:
         if hasattr(config, "workeroutput"):
             config.workeroutput[_FROM_WORKER] = list(map(tuple, unused)), sorted(self._checked)
             return
-        if self._ran:
+        if self._has_tests:
             for file, line, name, tests in (*unused, *self._of_workers):
                 if (file, line, name) not in self._checked:
                     fails = tests is not None and self._ran.issuperset(tests)
@@ -86,18 +90,27 @@ class UnusedRules:
         found = []
         for file, line, name in sorted(defined - self._checked):
             path = Path(file)
-            if path.name == "conftest.py":
-                found.append(_Unused(file, line, name, self._tests_in(_test_files(path.parent, config), config)))
-            elif path in self._collected:
-                found.append(_Unused(file, line, name, self._tests_in([path], config)))
+            if path.name == "conftest.py" or path in self._collected:
+                files = _test_files(path.parent, config) if path.name == "conftest.py" else [path]
+                found.append(_Unused(file, line, name, self._users(files, names_with_rule(path, line), config)))
         return found
 
-    def _tests_in(self, files: list[Path], config: pytest.Config) -> list[str] | None:
+    def _users(self, files: list[Path], names: set[str], config: pytest.Config) -> list[str] | None:
+        """Return the ids of the tests in these files that use one of the names, or None if some may be missing."""
         named = (argument.partition("::") for argument in config.args)
         in_part = {(config.invocation_params.dir / file).resolve() for file, _, test in named if test}
-        if config.getoption("lf", False) or any(file in in_part or file not in self._collected for file in files):
-            return None
-        return [test for file in files for test in self._collected[file]]
+        tests = []
+        for file in files:
+            users, collected = users_in(file, names) | (names & {EVERY_TEST}), self._collected.get(file)
+            if users and (not collected or file in in_part or config.getoption("lf", False)):
+                return None
+            tests += [test for test in collected or () if not users.isdisjoint((EVERY_TEST, _top_level_name(test)))]
+        return tests
+
+
+def _top_level_name(test: str) -> str:
+    """Return the function or class in the id of a test: `TestKill` for `test_a.py::TestKill::test_leader[1]`."""
+    return re.split(r"::|\[|@", test.partition("::")[2])[0]
 
 
 def _test_files(top: Path, config: pytest.Config) -> list[Path]:

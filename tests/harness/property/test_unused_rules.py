@@ -21,6 +21,7 @@ USING = """
 def test_using(cluster):
     cluster.run([]).assert_valid()
 """
+SKIP = "\n@pytest.mark.skip"
 NAMED = "no test has checked the rule has_events"
 
 
@@ -29,25 +30,34 @@ NAMED = "no test has checked the rule has_events"
     [
         (PLAIN, (), 1, True),
         (PLAIN, ("-n", "1"), 1, True),
-        (PLAIN, ("test_kafka.py::test_plain",), 0, True),
+        (PLAIN, ("test_kafka.py::test_plain",), 1, True),
+        (PLAIN, ("-k", "plain"), 1, True),
+        (PLAIN, ("--collect-only",), 0, False),
+        (PLAIN + SKIP + "\ndef test_skipped(): pass", (), 1, True),
+        (PLAIN + SKIP + "\ndef test_skipped(): pass", ("-n", "1"), 1, True),
+        (PLAIN + SKIP + USING, (), 0, True),
+        (PLAIN + USING, ("test_kafka.py::test_plain",), 0, True),
         (PLAIN + USING, ("-k", "plain"), 0, True),
         (PLAIN + USING, (), 0, False),
         (PLAIN + USING, ("-n", "2"), 0, False),
     ],
 )
-def test_an_unused_rule_is_named_and_fails_a_run_of_its_whole_file(
+def test_an_unused_rule_is_named_and_fails_unless_a_test_that_did_not_run_uses_it(
     tmp_path: Path, tests: str, options: tuple[str, ...], code: int, is_named: bool
 ) -> None:
     done = run_pytest(tmp_path, RULE + tests, *options)
     assert (done.returncode, NAMED in done.stdout) == (code, is_named), done.stdout
 
 
-@pytest.mark.parametrize(("options", "code"), [((), 1), (("test_kafka.py",), 0)])
-def test_a_rule_of_a_conftest_fails_a_run_of_all_tests_below_it(
-    tmp_path: Path, options: tuple[str, ...], code: int
+@pytest.mark.parametrize(
+    ("more", "options", "code"),
+    [(PLAIN, (), 1), (PLAIN, ("test_kafka.py",), 1), ("from conftest import *" + USING, ("test_kafka.py",), 0)],
+)
+def test_a_rule_of_a_conftest_fails_unless_a_test_below_it_could_have_used_it(
+    tmp_path: Path, more: str, options: tuple[str, ...], code: int
 ) -> None:
     (tmp_path / "conftest.py").write_text(RULE)
-    (tmp_path / "test_more.py").write_text(PLAIN)
+    (tmp_path / "test_more.py").write_text(more)
     done = run_pytest(tmp_path, PLAIN, *options)
     assert (done.returncode, f"conftest.py: {NAMED}" in done.stdout) == (code, True), done.stdout
 
