@@ -8,7 +8,7 @@
 | `replay.txt` | the command that repeats the run |
 | `recording.gz` | only of a real application: all that it sent, with its records |
 | `output.json` | only of an application in virtual time: the lines that it printed |
-| `command.json` | only of an application in virtual time: what runs it again |
+| `command.json` | only of an application in virtual time: what runs it again, except the command line |
 | `logs/1.log` | only of servers that Fencepost started: the log of each node |
 | `report.html` | the report, written for a failure or on demand |
 

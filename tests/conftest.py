@@ -45,6 +45,12 @@ _LEFT_OUT = {
 _SPAWNING = ("application", "cli", "client", "project", "runtime", "virtual")
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _own_state_folder(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Keep the command lines of stored runs out of the developer's own state folder."""
+    os.environ["XDG_STATE_HOME"] = str(tmp_path_factory.mktemp("state"))
+
+
 @pytest.fixture(autouse=True)
 def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """A failing run is replayed and varied only in the tests that look at that: those with the marker `explains`."""

@@ -12,7 +12,7 @@ _BRIEF_EXAMPLES = 2
 _PURPOSES = {
     "Your program": "config init update compose-file service producer sample url allow-address "
     "topic feed setup instances restarts grace-period until-caught-up python "
-    "client-property role virtual-time skip-waits pdb run-application",
+    "client-property role virtual-time skip-waits pdb command run-application",
     "Reading the history": "format field function only per-key",
     "What is checked": "effects effects-per-input pipeline dead-letters key schema-registry "
     "expect input-ids output-ids verify allow recover-within strict plugin permanent ordinary-topics "

@@ -1,17 +1,13 @@
 """`command.json` of a stored run: what `replay` needs to run the application again.
 
-A stored run may come from anybody, and its command may do anything. So the file is signed with a key that only this
-user has, and the command of a file without that signature runs only if the user asks for it.
+The file has only the signature of the command line, which stays in the user's own state folder (see `private_state`).
+A stored run may come from anybody, so the whole file is signed too. Without that signature, a command runs only if the
+user asks for it.
 """
 
 import base64
-import contextlib
-import hmac
 import json
-import os
 import re
-import secrets
-import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,40 +19,42 @@ from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.input_cases import UNUSUAL
 from fencepost.harness.application.virtual.preparation import Prepared
 from fencepost.harness.runtime.command_secrets import secrets_in_command
+from fencepost.harness.runtime.private_state import keep_command, kept_command, signature_of
 from fencepost.harness.wire.codec.batches import ClientRecord
 from fencepost.harness.wire.spec import Topic
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import COMMAND, read_json
 
-#: A run with a script has the second format, because a reader of the first would repeat it without.
-_FORMAT, _SCRIPTED_FORMAT = 1, 2
-#: Likewise for one with the effects that runs without faults have shown. Format 3 lacks the numbers of each input, and
-#: format 4 the values that depend on its order.
-_EFFECTS_FORMAT = 5
-_KEY_BYTES = 32
+#: Format 2 added scripts, and 3 to 5 the effects that runs without faults have shown. Those have the command line.
+_FORMAT, _LAST_WITH_LINE = 6, 5
 #: Only a case of a library's sweep has slashes in the name of its run. The store replaces them.
 _NAME = re.compile(r"(sweep/(producer|consumer|pipeline)/[\w:-]+/)?[^/\\]+")
 
 
-class StoredCommand(NamedTuple):
-    """What `command.json` keeps, so that a replay can run the application again.
+class CommandLine(NamedTuple):
+    """The arguments of `fencepost`, and the directory in which it was started."""
 
-    arguments: those of `fencepost`.
-    directory: where it was started.
+    arguments: list[str]
+    directory: str
+
+
+class StoredCommand(NamedTuple):
+    """What a replay needs to run the application again.
+
+    line: None if it is not kept, or not for this user.
     sources: the digest of the application's source files.
     run: its seed and its faults.
     prepared: the topics and records that the setup had made.
     """
 
-    arguments: list[str]
-    directory: str
+    line: CommandLine | None
     sources: str
     run: RunCase
     prepared: Prepared | None
 
 
 def may_store(arguments: list[str]) -> bool:
-    """Return whether the command line has nothing that looks like a password or a token."""
+    """Return whether the command line has no recognised secret. One that has is kept nowhere."""
     return not secrets_in_command(arguments, {}) and all(without_secrets(word) == word for word in arguments)
 
 
@@ -64,9 +62,8 @@ def write_command(command: StoredCommand, path: Path) -> None:
     """Write and sign `command.json`. Raises OSError."""
     run, prepared = command.run, command.prepared
     content: dict[str, Any] = {
-        "format": _SCRIPTED_FORMAT if run.script else _FORMAT,
-        "arguments": command.arguments,
-        "directory": command.directory,
+        "format": _FORMAT,
+        "line": command.line and keep_command(command.line._asdict()),
         "sources": command.sources,
         "name": run.name,
         "seed": run.seed,
@@ -80,7 +77,7 @@ def write_command(command: StoredCommand, path: Path) -> None:
     if run.script:
         content["script"] = script_to_json(run.script)
     if run.effects is not None and run.effects.consumers:
-        content |= {"format": _EFFECTS_FORMAT, "effects": run.effects}
+        content["effects"] = run.effects
     if prepared is None:
         content |= {"topics": None, "records": None}
     else:
@@ -88,7 +85,7 @@ def write_command(command: StoredCommand, path: Path) -> None:
         content |= {"topics": topics, "records": prepared.records}
     # Sign what a reader will get, in which bytes are Base64.
     content = json.loads(json.dumps(content, default=lambda data: base64.b64encode(data).decode()))
-    path.write_text(json.dumps({"signature": _signature(content, _key(creates=True)), **content}) + "\n")
+    path.write_text(json.dumps({"signature": signature_of(content, creates_key=True), **content}) + "\n")
 
 
 def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
@@ -98,26 +95,31 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
     data = read_json(path)
     try:
         signature = data.pop("signature")
-        if data["format"] not in range(_FORMAT, _EFFECTS_FORMAT + 1):
+        if data["format"] not in range(1, _FORMAT + 1):
             raise InputError(
-                f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 to {_EFFECTS_FORMAT}"
+                f"{path}: format {data['format']!r:.20} cannot be read; this Fencepost reads 1 to {_FORMAT}"
             )
-        command = _command_of(data)
+        is_own = signature is not None and signature == signature_of(data)
+        line = data if data["format"] <= _LAST_WITH_LINE else kept_command(data["line"])
+        command = _command_of(data, None if line is None else _line_of(line))
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
-    expected_signature = _signature(data, _key(creates=False))
-    return command, expected_signature is not None and signature == expected_signature
+    return command, is_own
 
 
-def _command_of(data: dict[str, Any]) -> StoredCommand:
+def _line_of(data: dict[str, Any]) -> CommandLine:
+    arguments, directory = data["arguments"], data["directory"]
+    if not isinstance(arguments, list) or not arguments or any(type(one) is not str for one in (*arguments, directory)):
+        raise TypeError
+    return CommandLine(arguments, directory)
+
+
+def _command_of(data: dict[str, Any], line: CommandLine | None) -> StoredCommand:
     """Parse the content of `command.json`.
 
     Raises one of several errors if the data is not what `write_command` writes.
     """
-    if not isinstance(data["arguments"], list) or not data["arguments"]:
-        raise TypeError
-    texts = [*data["arguments"], data["directory"], data["sources"], data["name"]]
-    if any(type(text) is not str for text in texts) or not _NAME.fullmatch(data["name"]):
+    if type(data["sources"]) is not str or not _NAME.fullmatch(data["name"]):
         raise TypeError
     baseline = data["baseline"] and {
         topic: [(_bytes(key), _bytes(value)) for key, value in records] for topic, records in data["baseline"].items()
@@ -137,7 +139,7 @@ def _command_of(data: dict[str, Any]) -> StoredCommand:
             (topic, int(index), [_record(*record) for record in share]) for topic, index, share in data["records"]
         ]
         prepared = Prepared([Topic(*topic_data) for topic_data in data["topics"]], records)
-    return StoredCommand(list(data["arguments"]), data["directory"], data["sources"], run, prepared)
+    return StoredCommand(line, data["sources"], run, prepared)
 
 
 def _record(offset_delta: int, timestamp_ms: int, key: str | None, value: str | None, headers: Any) -> ClientRecord:
@@ -147,25 +149,3 @@ def _record(offset_delta: int, timestamp_ms: int, key: str | None, value: str | 
 
 def _bytes(text: str | None) -> bytes | None:
     return None if text is None else base64.b64decode(text)
-
-
-def _signature(content: dict[str, Any], key: bytes | None) -> str | None:
-    return hmac.new(key, json.dumps(content).encode(), "sha256").hexdigest() if key else None
-
-
-def _key(creates: bool) -> bytes | None:
-    """Return the key with which this user's stored commands are signed, or None if there is none."""
-    with contextlib.suppress(OSError, RuntimeError):
-        state = os.environ.get("XDG_STATE_HOME", "")
-        path = Path(state if os.path.isabs(state) else Path.home() / ".local/state", "fencepost", "replay-key")
-        if creates and not path.exists():
-            path.parent.mkdir(0o700, parents=True, exist_ok=True)
-            # Several processes may get here at once. The first link wins.
-            with (
-                tempfile.NamedTemporaryFile(dir=path.parent, buffering=0) as file,
-                contextlib.suppress(FileExistsError),
-            ):
-                file.write(secrets.token_bytes(_KEY_BYTES))
-                os.link(file.name, path)
-        return key if len(key := path.read_bytes()) == _KEY_BYTES else None
-    return None

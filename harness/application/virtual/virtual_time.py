@@ -27,7 +27,7 @@ from fencepost.harness.application.virtual.launch import (
 )
 from fencepost.harness.application.virtual.preparation import Prepared, prepare
 from fencepost.harness.application.virtual.sources import Sources, read_sources
-from fencepost.harness.application.virtual.stored_command import StoredCommand, may_store, write_command
+from fencepost.harness.application.virtual.stored_command import CommandLine, StoredCommand, may_store, write_command
 from fencepost.harness.application.virtual.supervisor import Launcher, Observed
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
@@ -80,8 +80,9 @@ class VirtualTime(Time):
             prepared = self.prepared
         self.prepared = self.prepared or prepared
         files = {}
-        if self.arguments is not None and may_store(self.arguments):
-            command = StoredCommand(self.arguments, self.directory, self.sources.digest, run, prepared)
+        if self.arguments is not None:
+            line = CommandLine(self.arguments, self.directory) if may_store(self.arguments) else None
+            command = StoredCommand(line, self.sources.digest, run, prepared)
             files[COMMAND] = partial(write_command, command)
         cluster = VirtualCluster(Launcher(self._launch, self.debug_us), run_plan, prepared, self.salt, files)
         self.observed = cluster.observed

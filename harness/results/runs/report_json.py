@@ -29,6 +29,7 @@ from fencepost.harness.results.runs.report import (
     StoredAt,
 )
 from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, ReportedLoss, ReportedViolation
+from fencepost.harness.runtime.private_state import keep_command
 from fencepost.harness.simulation.execution.crash import Crash
 from fencepost.harness.simulation.plugins.plugin import Plugin
 from fencepost.histories.errors import InputError
@@ -41,7 +42,8 @@ _KEYS = frozenset(
         *("verdict", "digest", "mode", "seed", "bugs", "events", "violations", "excused", "unchecked", "checkers"),
         *("claims", "evidence", "gaps", "plugins", "coverage", "away", "skipped", "fenced", "not_modelled"),
         *("virtual_us", "kernel_events", "judged", "written_by", "baseline", "stopped_at", "crash", "application"),
-        *("test", "shrunk_from", "retest", "kafka_code", "kafka_findings", *StoredAt._fields),
+        *("test", "shrunk_from", "retest", "retest_signature", "kafka_code", "kafka_findings"),
+        *StoredAt._fields,
     )
 )
 _FACTS = tuple(one.name for one in fields(ApplicationFacts))
@@ -61,6 +63,7 @@ def report_to_data(report: RunReport) -> dict[str, Any]:
         "test": report.test,
         "shrunk_from": report.shrunk_from,
         "retest": report.retest,
+        "retest_signature": report.retest_signature,
     }
     return {
         "verdict": report.verdict,
@@ -116,8 +119,8 @@ def application_from_data(data: Mapping[str, Any]) -> ApplicationFacts:
 
 
 def retest_to_data(command: str) -> dict[str, Any]:
-    """Return the field that is added to a stored report for the command that tests a fix."""
-    return {"retest": command}
+    """Return the field that is added to a stored report for the command that tests a fix. The command stays private."""
+    return {"retest_signature": keep_command(command)}
 
 
 def report_from_data(data: object, where: str) -> RunReport:
@@ -153,6 +156,7 @@ def report_from_data(data: object, where: str) -> RunReport:
         test=_of_type(str, data.get("test")),
         shrunk_from=_of_type(str, data.get("shrunk_from")),
         retest=_of_type(str, data.get("retest")),
+        retest_signature=_of_type(str, data.get("retest_signature")),
         further_json={key: value for key, value in data.items() if key not in _KEYS},
     )
     if "application" in data:

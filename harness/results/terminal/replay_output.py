@@ -16,6 +16,7 @@ from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_difference, add_message, rules_words
 from fencepost.harness.results.violations.order import rules
+from fencepost.harness.runtime.private_state import kept_command
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
@@ -40,7 +41,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
         "run_verdict": result.run_verdict,
         "rules": rules(result.violations),
         "program": result.program,
-        "retest": result.report.retest,
+        "retest": _retest(result),
         "model": result.model,
         "written_by": result.report.written_by and result.report.written_by._asdict(),
         "refused": result.refused,
@@ -82,13 +83,19 @@ def _add_run_verdict(screen: Screen, result: "Replay") -> None:
         screen.listed("unknown", result.report.reasons[:1])
 
 
+def _retest(result: "Replay") -> str | None:
+    """Return the command that tests a fix, if this user has it."""
+    kept = kept_command(result.report.retest_signature)
+    return kept if isinstance(kept, str) else result.report.retest
+
+
 def _add_recorded(screen: Screen, result: "Replay") -> None:
     """Say that the user's program did not run, and how to run it."""
     screen.listed(
         "program", ["did not run; a replay uses its recorded requests, and cannot test a fix"], style="yellow"
     )
-    if result.report.retest is not None:
-        screen.retest(result.report.retest)
+    if (retest := _retest(result)) is not None:
+        screen.retest(retest)
     elif result.run_verdict != "valid":
         screen.listed("retest", ["repeat the command or the test that made this run"])
 

@@ -54,7 +54,7 @@ def narrowed_command(selection: Sequence[str] = (), without: Collection[str] = (
 
 
 def store_retests(retests: Iterable[Retest]) -> None:
-    """Add each command to the results of its runs, so that `replay` can print it. Nothing ever runs it from there."""
+    """Keep each command, and name it in the results of its runs, so that `replay` can print it. Nothing runs it."""
     for command, run_directories in retests:
         for directory in map(Path, dict.fromkeys(filter(None, run_directories))):
             # With --no-records, the store must hold none of the user's text, and the run cannot be replayed.

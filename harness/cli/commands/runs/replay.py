@@ -7,6 +7,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.runs.debug import open_session
+from fencepost.harness.cli.commands.runs.program_options import PROGRAM, ProgramOptions
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -27,21 +28,13 @@ if TYPE_CHECKING:
     pass
 
 
-RUN_APPLICATION = Option(
-    "--run-application runs_application",
-    FLAG,
-    "Allow a virtual-time run that someone else stored to execute its command, with your permissions.",
-)
-
-
-class ReplayOptions(VerdictOptions, CodeOptions):
+class ReplayOptions(VerdictOptions, CodeOptions, ProgramOptions):
     run_dir: Path | None = None
     at: str | None = None
     interactive: bool
     pdb: bool
     java_debugger: int | None = None
     kafka_home: Path | None = None
-    runs_application: bool
 
 
 @click.command(
@@ -60,7 +53,7 @@ class ReplayOptions(VerdictOptions, CodeOptions):
 @Option(
     "--java-debugger", click.IntRange(1, 65535), "Let Kafka's code wait for a debugger on this port.", metavar="PORT"
 )
-@declared(RUN_APPLICATION, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
+@declared(*PROGRAM, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
     """Run a stored run (default: the latest) again, and give its verdict.
@@ -86,7 +79,7 @@ def replay(options: ReplayOptions) -> int:
     if options.plugins or kafka_code:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since, replay_edited
 
-        shared.refuse(["pdb", "runs_application"], "cannot be used with --plugin or --kafka-code")
+        shared.refuse(["pdb", "runs_application", "command"], "cannot be used with --plugin or --kafka-code")
         if (edits := edits_since(run_dir, options.plugins, kafka_code)) and options.at is None:
             return replay_edited(run_dir, options.plugins, kafka_code, options.as_json, options.verbose)
         remark(*(f"{edit}; this is the state with the new code" for edit in edits))
@@ -94,12 +87,10 @@ def replay(options: ReplayOptions) -> int:
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
 
-    if options.pdb or options.runs_application or (options.at is None and replays.is_virtual(run_dir)):
+    if options.pdb or options.asks_for_program or (options.at is None and replays.is_virtual(run_dir)):
         from fencepost.harness.cli.commands.runs.virtual_runs import replay_application
 
-        code = replay_application(
-            run_dir, options.at, options.as_json, options.pdb, options.runs_application, options.verbose
-        )
+        code = replay_application(run_dir, options.at, options.as_json, options.pdb, options, options.verbose)
         if code is not None:
             return code
     if options.at is not None:

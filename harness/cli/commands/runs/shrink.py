@@ -7,7 +7,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
-from fencepost.harness.cli.commands.runs.replay import RUN_APPLICATION
+from fencepost.harness.cli.commands.runs.program_options import PROGRAM, ProgramOptions
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     Option,
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 
-class ShrinkOptions(CodeOptions):
+class ShrinkOptions(CodeOptions, ProgramOptions):
     run_dir: Path | None = None
     rule: str | None = None
     budget: int
@@ -35,7 +35,6 @@ class ShrinkOptions(CodeOptions):
     store: Path | None = None
     kafka_home: Path | None = None
     plugins: "tuple[Plugin, ...]"
-    runs_application: bool
     verbose: bool
     as_json: bool
 
@@ -53,7 +52,7 @@ class ShrinkOptions(CodeOptions):
 @shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
 @shared.JOBS
 @shared.STORE_OF_RUN.here(unset="beside the run", default=None)
-@declared(shared.PLUGIN, *shared.KAFKA_CODE, RUN_APPLICATION, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
+@declared(shared.PLUGIN, *shared.KAFKA_CODE, *PROGRAM, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ShrinkOptions)
 def shrink(options: ShrinkOptions) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
@@ -90,9 +89,9 @@ def shrink(options: ShrinkOptions) -> int:
 
         shared.refuse(["plugins"], "the run of an application cannot be shrunk with a plugin")
         return shrink_application(
-            run_dir, store, options.rule, options.budget, options.as_json, options.runs_application, options.verbose
+            run_dir, store, options.rule, options.budget, options.as_json, options, options.verbose
         )
-    shared.refuse(["runs_application"], "use it with a run in virtual time")
+    shared.refuse(["runs_application", "command"], "use it with a run in virtual time")
     if options.plugins or kafka_code:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since
 

@@ -1,11 +1,11 @@
 """`replay` and `shrink` of a run in virtual time. Both run the application again, and say so first.
 
-In virtual time the user's program runs inside the simulation, so a run repeats exactly. Such a run stores its command
-line. To repeat it, that line is parsed again by its own command, which hands over the `ApplicationPlan` of its runs
+In virtual time the user's program runs inside the simulation, so a run repeats exactly. To repeat it, its command
+line is parsed again by its own command, which hands over the `ApplicationPlan` of its runs
 instead of running it.
 
 A stored command can do all that the user can. So it is run without asking only if this user has stored it on this
-machine.
+machine. Anybody else gives the line with `--command`.
 """
 
 import contextlib
@@ -25,11 +25,13 @@ from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.shrinking.exact_shrinking import began_us
 from fencepost.harness.application.shrinking.reduction import ApplicationReducer, Failure
 from fencepost.harness.application.virtual.sources import is_description_hashed
-from fencepost.harness.application.virtual.stored_command import StoredCommand, read_command
+from fencepost.harness.application.virtual.stored_command import CommandLine, StoredCommand, read_command
 from fencepost.harness.application.virtual.supervisor import LeftDebugger
 from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.common.reduced_output import print_shrunk
+from fencepost.harness.cli.commands.runs.program_options import ProgramOptions
 from fencepost.harness.cli.single_option import STORED_COMMAND
+from fencepost.harness.cli.typed_secrets import without_typed_secrets
 from fencepost.harness.results.runs import replay as replays
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.terminal import output, replay_output
@@ -45,21 +47,24 @@ from fencepost.histories.text.durations import read_duration, seconds
 
 #: The commands that run an application.
 _COMMANDS = ("exec", "client")
-_NO_COMMAND = "it has no command: it is of a test, of real time or of --no-records, or its command line held a secret"
+_NO_COMMAND = "it has no command.json: it is of a test, of real time or of --no-records"
+_GIVE_IT = "give the line with --command 'fencepost exec --virtual-time ...'"
 
 
 def replay_application(
-    run_dir: Path, at: str | None, as_json: bool, debugs: bool, may_run: bool, verbose: bool
+    run_dir: Path, at: str | None, as_json: bool, debugs: bool, given: ProgramOptions, verbose: bool
 ) -> int | None:
     """Run the application again, and return the exit code. Return None if only its recording may be replayed.
 
-    debugs: --pdb is given. may_run: --run-application is given.
+    debugs: --pdb is given.
     """
     if at is not None and not debugs:
-        raise InputError("--run-application: with --at, use it with --pdb")
-    command = _permitted(run_dir, may_run)
+        raise InputError(
+            f"{'--run-application' if given.command is None else '--command'}: with --at, use it with --pdb"
+        )
+    command = _permitted(run_dir, given)
     if isinstance(command, str):
-        if debugs or may_run:
+        if debugs or given.asks_for_program:
             raise InputError(command)
         remark(f"{command}; only the recorded requests are replayed")
         return None
@@ -71,13 +76,13 @@ def replay_application(
 
 
 def shrink_application(
-    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, may_run: bool, verbose: bool
+    run_dir: Path, store: Path, rule: str | None, budget_us: int, as_json: bool, given: ProgramOptions, verbose: bool
 ) -> int:
     """Repeat and shrink a stored failure, one run at a time. Return the exit code."""
     broken = [violation.rule for violation in stored_report(run_dir).violations]
     if not broken or rule not in (None, *broken):
         raise InputError(f"{run_dir}: this run did not break {rule or 'a rule'}, so there is nothing to shrink")
-    if isinstance(command := _permitted(run_dir, may_run), str):
+    if isinstance(command := _permitted(run_dir, given), str):
         raise InputError(command)
     directory, store = str(run_dir.resolve()), store.resolve()
 
@@ -91,44 +96,64 @@ def shrink_application(
     return _with_plan(command, shrink)
 
 
-def _permitted(run_dir: Path, may_run: bool) -> StoredCommand | str:
-    """Return the stored command, or why it is not run.
+def _permitted(run_dir: Path, given: ProgramOptions) -> StoredCommand | str:
+    """Return the command with the line to run, or why it is not run.
 
-    A command that somebody else stored runs in the current directory.
+    A line that the user gives, or that somebody else stored, runs in the current directory.
     """
     if (stored := read_command(run_dir)) is None:
         return f"{run_dir}: {_NO_COMMAND}"
     command, is_own = stored
-    if not (is_own or may_run):
+    if given.command is not None:
+        return command._replace(line=CommandLine(_arguments_in(given.command), os.getcwd()))
+    if (line := command.line) is None:
+        why = "is kept only for the user and machine that stored the run, and only if it has no recognised secret"
+        return f"{run_dir}: its command line {why}; {_GIVE_IT}"
+    if not (is_own or given.runs_application):
         return (
             f"{run_dir}: you have not stored this run on this machine, so its command needs --run-application: "
-            f"{_line(command)}"
+            f"{_shown(line)}"
         )
-    return command if is_own and os.path.isdir(command.directory) else command._replace(directory=os.getcwd())
+    is_there = is_own and os.path.isdir(line.directory)
+    return command if is_there else command._replace(line=line._replace(directory=os.getcwd()))
 
 
-def _line(command: StoredCommand) -> str:
-    return shlex.join(["fencepost", *command.arguments])
+def _arguments_in(line: str) -> list[str]:
+    """Return the arguments of `fencepost` in the value of --command. Raises InputError."""
+    try:
+        words = shlex.split(line)
+    except ValueError as error:
+        raise InputError(f"--command: {str(error).lower()}; quote it as for a shell") from None
+    arguments = words[1:] if words and os.path.basename(words[0]) == "fencepost" else words
+    if not arguments or arguments[0] not in _COMMANDS:
+        raise InputError(f"--command: must be the whole line that made the run; {_GIVE_IT}")
+    return arguments
+
+
+def _shown(line: CommandLine) -> str:
+    return shlex.join(["fencepost", *without_typed_secrets(line.arguments, ())])
 
 
 def _with_plan(command: StoredCommand, use: Callable[[ApplicationPlan, VirtualTime], int]) -> int:
     """Parse the stored command line into its plan, and pass that plan to `use` instead of running it."""
+    line = command.line
+    assert line is not None
 
     def take(plan: ApplicationPlan) -> int:
         if not isinstance(time := plan.time, VirtualTime):
-            raise InputError("the stored command does not run in virtual time")
-        time.prepared, time.arguments = command.prepared, command.arguments
+            raise InputError("the command does not run in virtual time; it needs --virtual-time")
+        time.prepared, time.arguments = command.prepared, line.arguments
         with interruptible():
             return use(plan, time)
 
-    (name, *arguments), root = command.arguments, click.get_current_context().find_root()
+    (name, *arguments), root = line.arguments, click.get_current_context().find_root()
     assert isinstance(root.command, click.Group)
     if name not in _COMMANDS or (stored := root.command.get_command(root, name)) is None:
         raise InputError(f"the stored command is `fencepost {name:.40}`, which runs no application")
-    place = "" if command.directory == os.getcwd() else f" in {command.directory}"
-    remark(f"running seed {command.run.seed} again{place}: {_line(command)}")
+    place = "" if line.directory == os.getcwd() else f" in {line.directory}"
+    remark(f"running seed {command.run.seed} again{place}: {_shown(line)}")
     root.meta[STORED_COMMAND] = True
-    with contextlib.chdir(command.directory), stored.make_context(name, arguments, root, obj=take) as context:
+    with contextlib.chdir(line.directory), stored.make_context(name, arguments, root, obj=take) as context:
         return int(stored.invoke(context))
 
 

@@ -52,7 +52,7 @@ def test_a_library_that_gives_up_fails_only_that_case(fencepost: Command) -> Non
     assert (code, "2 cases: 1 failed, 1 passed" in out) == (1, True), out
     assert "ProducerRetries in 1: --case producer/Produce/NOT_ENOUGH_REPLICAS\n" in out
     (stored,) = Path("store").glob("*NOT_ENOUGH_REPLICAS-1")
-    code, out, err = fencepost("replay", stored, "--run-application")
+    code, out, err = fencepost("replay", stored)
     assert (code, out.split()[:1]) == (0, ["identical"]), out + err
 
 

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,7 @@ from examples_budget import spread
 from locations import ROOT
 
 from fencepost.harness.results.runs.output_lines import read_lines
+from fencepost.harness.runtime.private_state import kept_command
 
 pytest.importorskip("aiokafka")
 
@@ -123,28 +125,55 @@ def test_another_release_cannot_tell_whether_the_services_of_a_file_have_changed
     assert "code may have changed" in fencepost("replay", stored)[1]
 
 
-def test_the_command_of_somebody_elses_run_needs_consent(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_store_has_no_argument_and_others_give_the_command(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
     Path("app.py").write_text("open('ran', 'w').close()\n" + PRODUCER)
-    stored = result_of(fencepost, *SMALL, "--schedule", "lost-ack")["run_directory"]
+    line = ["exec", "--virtual-time", *SMALL, "--schedule", "lost-ack", "--", sys.executable, "app.py", "no", "Zq8bare"]
+    assert fencepost(*line)[0] == 1
+    (stored,) = Path("store").glob("exec-*")
+    assert not any(b"Zq8bare" in path.read_bytes() for path in Path("store").rglob("*") if path.is_file())
+    kept = list(Path(os.environ["XDG_STATE_HOME"]).glob("fencepost/commands/*"))
+    assert {(b"Zq8bare" in path.read_bytes(), path.stat().st_mode & 0o777) for path in kept} == {(True, 0o600)}
+    assert "ran again" in fencepost("replay", stored)[1]
+
     Path("ran").unlink()
     shutil.copytree(stored, "edited")
-    Path("edited/command.json").write_text(Path(stored, "command.json").read_text().replace('"no"', '"yes"'))
+    Path("edited/command.json").write_text((stored / "command.json").read_text().replace('"seed": 1', '"seed": 2'))
     assert "needs --run-application" in fencepost("replay", "edited")[2]
     monkeypatch.setenv("XDG_STATE_HOME", os.path.abspath("another user"))
     code, out, err = fencepost("replay", stored)
     assert (code, out.split()[0]) == (0, "identical")
-    assert "needs --run-application: fencepost exec" in err
-    for arguments, code in ((["check"], 1), (["report"], 0), (["shrink"], 254), (["replay", "--pdb"], 254)):
+    assert "give the line with --command" in err
+    assert "Zq8bare" not in out + err
+    refused = (
+        ["shrink"],
+        ["replay", "--pdb"],
+        ["replay", "--run-application"],
+        ["replay", "--command", "python app.py"],
+    )
+    for arguments, code in ((["check"], 1), (["report"], 0), *((one, 254) for one in refused)):
         assert fencepost(*arguments, stored)[0] == code
     assert not Path("ran").exists()
-    assert fencepost("replay", "--run-application", stored)[0] == 0
+    assert fencepost("replay", stored, "--command", shlex.join(["fencepost", *line]))[0] == 0
     assert Path("ran").exists()
+
+
+def test_the_command_in_a_run_of_format_1_needs_consent(fencepost: Command) -> None:
+    stored = Path(result_of(fencepost, *SMALL, "--schedule", "lost-ack")["run_directory"])
+    data = json.loads((stored / "command.json").read_text())
+    data |= kept_command(data.pop("line")) | {"format": 1}
+    (stored / "command.json").write_text(json.dumps(data))
+    assert "needs --run-application: fencepost exec" in fencepost("replay", stored)[2]
+    code, out, _ = fencepost("replay", "--run-application", stored)
+    assert (code, "ran again" in out) == (0, True)
 
 
 @pytest.mark.soak
 def test_a_command_line_with_a_secret_is_not_stored(fencepost: Command) -> None:
     stored = Path(result_of(fencepost, *SMALL, "--verify", "PASSWORD=hunter2 true")["run_directory"])
     assert not any(b"hunter2" in path.read_bytes() for path in stored.iterdir())
+    assert not any(b"hunter2" in path.read_bytes() for path in Path(os.environ["XDG_STATE_HOME"]).glob("*/commands/*"))
     assert "only the recorded requests are replayed" in fencepost("replay", stored)[2]
 
 
