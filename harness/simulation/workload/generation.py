@@ -129,7 +129,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
         added += generate_plugin_faults(spec, timing)
-        if opening := opening_of(spec, config, _whole_timing(spec, config, times)):
+        if (opening := opening_of(spec, config, _whole_timing(spec, config, times))) and opening.faults:
             # An episode that hits the cluster's first start would spoil the theme.
             generated = faults_after(generated, opening.now_us - 1, named_kinds(kinds))
             added = [*opening.faults, *added]

@@ -4,6 +4,7 @@ from dataclasses import replace
 from operator import attrgetter
 
 from fencepost.harness.simulation.spec.spec import RunSpec, has_role_episodes, theme_in, uses_transactions
+from fencepost.harness.simulation.workload.calm_stretch import calm_opening, has_calm_stretch
 from fencepost.harness.simulation.workload.clients import Operations
 from fencepost.harness.simulation.workload.role_changes import role_opening
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -22,7 +23,9 @@ _OF_SERVERS = {
 
 
 def opening_of(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Opening | None:
-    """Return the seed's theme or role episodes. None without either, or if its clients or its length rule them out."""
+    """Return the seed's theme, role episodes or calm stretch. None without one, or if the run rules it out."""
+    if has_calm_stretch(spec):
+        return calm_opening(spec, config, timing)
     if has_role_episodes(spec):
         return role_opening(spec, config, timing)
     if (theme := theme_in(spec)) is None:
