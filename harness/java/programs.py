@@ -11,6 +11,8 @@ from fencepost.histories.errors import InputError
 
 #: Options for a quick start and little memory, and no files left in the temporary folder.
 JVM_OPTIONS = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
+#: In the user's locale, Java may be unable to open a path with an umlaut, and the system's errors are translated.
+JVM_LOCALE = {"LC_ALL": "C.UTF-8", "LANGUAGE": ""}
 _LIMIT_S = 1_800
 _LAST_LINES, _LONGEST_LINE = 12, 600
 #: Maven's progress, and the advice with which it ends every failure.
@@ -65,7 +67,7 @@ def run_build_tool(command: Sequence[str], failure: str, variables: Mapping[str,
             stderr=subprocess.STDOUT,
             text=True,
             errors="replace",
-            env={**os.environ, **(variables or {})},
+            env={**os.environ, **JVM_LOCALE, **(variables or {})},
             timeout=_LIMIT_S,
         )
     except subprocess.TimeoutExpired:

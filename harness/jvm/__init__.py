@@ -5,6 +5,7 @@ syncing of files, and the life of a process. Whatever else would reach the outsi
 
 - `jdk` finds JDK 25, and `build` compiles the runtime for it into the cache.
 - `virtual_jvm` starts such a JVM, and drives it in lockstep through a pipe. `trace` compares two of its runs.
+- `threads` has their stacks, and `machine` the words for an error of the real machine.
 - `patcher/` writes changed copies of the JDK's classes, which call `core/`: the scheduler, the hosts and the hooks.
 - `network/` is TCP in memory, and `launcher/` loads the programs and carries out the driver's commands.
 

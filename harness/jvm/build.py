@@ -1,6 +1,7 @@
 """Compiles the runtime for one JDK, into the cache. The changed classes of the JDK exist only there."""
 
 import shutil
+import zipfile
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,7 +23,7 @@ class Runtime:
     @property
     def classes(self) -> Path:
         """The class path of the network and the launcher."""
-        return self.folder / "classes"
+        return self.folder / "classes.jar"
 
     @property
     def hosts_file(self) -> Path:
@@ -32,7 +33,7 @@ class Runtime:
     @property
     def module_options(self) -> tuple[str, ...]:
         """The options with which java and javac see the changed JDK."""
-        patch = f"java.base={self.folder / 'java.base'}"
+        patch = f"java.base={self.folder / 'java.base.jar'}"
         return ("--patch-module", patch, "--add-exports", "java.base/fencepost.core=ALL-UNNAMED")
 
     def compile_program(self, name: str, sources: Sequence[Path], class_path: str, failure: str) -> Path:
@@ -66,5 +67,15 @@ def _build(runtime: Runtime) -> None:
     run_build_tool([str(jdk.java), *JVM_OPTIONS, "-cp", str(patcher), "fencepost.patcher.JdkPatcher", str(base)], unfit)
     shutil.rmtree(patcher)
     compile_folders(["core"], base, "--patch-module", f"java.base={_SOURCES / 'core'}:{base}")
-    compile_folders(["network", "launcher"], runtime.classes, *runtime.module_options)
+    _pack(base)
+    compile_folders(["network", "launcher"], classes := runtime.classes.with_suffix(""), *runtime.module_options)
+    _pack(classes)
     runtime.hosts_file.write_text("127.0.0.1 localhost\n", encoding="ascii")
+
+
+def _pack(folder: Path) -> None:
+    """Replace a folder with a jar. That stays open, so the runtime still works when the JVM can open no more files."""
+    with zipfile.ZipFile(f"{folder}.jar", "w") as jar:
+        for file in sorted(folder.rglob("*.class")):
+            jar.write(file, file.relative_to(folder))
+    shutil.rmtree(folder)

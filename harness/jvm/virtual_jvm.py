@@ -11,25 +11,35 @@ A host is a number from 1 to 65,535. The commands are those of `launcher/Command
 
 import contextlib
 import os
+import select
 import shutil
+import signal
 import subprocess
 import tempfile
 from base64 import b64decode
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from enum import Enum, auto
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
 
 from fencepost.harness.java.class_paths import entries_of
-from fencepost.harness.java.programs import JVM_OPTIONS
+from fencepost.harness.java.programs import JVM_LOCALE
 from fencepost.harness.jvm.build import Runtime
-from fencepost.harness.jvm.root_folder import new_root
+from fencepost.harness.jvm.machine import machine_failure
+from fencepost.harness.jvm.threads import Activity, JavaThread
 
 _OPTIONS = (
-    *JVM_OPTIONS,
-    "-Xms256m",
-    "-Xmx1200m",
+    # Runs repeat only with the first JIT compiler. With C2, which removes locks, a seed has one history in a fresh JVM
+    # and another one later.
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UseSerialGC",
+    "-Xms384m",
+    "-Xmn192m",
     "-XX:+ExitOnOutOfMemoryError",
+    "-XX:MaxDirectMemorySize=1t",  # at this limit, a thread would sleep until the collector has run
+    "--finalization=disabled",  # see `core/Garbage.java`
+    "-XX:+MaxFDLimit",  # raises the soft limit of open files to the hard one
+    "-XX:-UsePerfData",
     "-XX:+DisplayVMOutputToStderr",
     "-Xlog:disable",
     "-XX:ReservedCodeCacheSize=200m",
@@ -43,6 +53,7 @@ _OPTIONS = (
     "--sun-misc-unsafe-memory-access=allow",
     "--enable-native-access=ALL-UNNAMED",
     "-Djdk.trackAllThreads=false",
+    "-Djava.net.preferIPv4Stack=true",
     "-Djava.nio.channels.spi.SelectorProvider=fencepost.network.SimulatedProvider",
     "-Duser.timezone=UTC",
     "-Duser.language=en",
@@ -50,6 +61,11 @@ _OPTIONS = (
 )
 #: The JVM would add these to its options.
 _FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
+#: The exit code of -XX:+ExitOnOutOfMemoryError.
+_OUT_OF_MEMORY = 3
+#: After an interruption, the JVM gets SIGTERM once it has been silent for one such wait, and SIGKILL after the last.
+_WAIT_S, _WAITS_FOR_END = 0.5, 6
+_SHOWN_FRAMES = 16
 
 
 class Said(NamedTuple):
@@ -108,7 +124,8 @@ class StaticParts(NamedTuple):
 
     never_started: parts of the names of a static pool's threads.
     skipped_methods: they do nothing, such as "com.example.Histogram.update".
-    learning_classes: the simple names of the classes whose static maps are emptied before each run.
+    learning_classes: the simple names of the classes whose static maps are emptied before each run. Fields may follow
+        a name, each after a dot, which lead to one map.
     """
 
     never_started: Sequence[str] = ()
@@ -126,11 +143,13 @@ class VirtualJvm:
 
     options: further ones for the JVM.
     agents: the class path of the agents among them.
-    folder: has a folder for each host, which is its disk.
+    most_heap_mb: the limit of its heap.
+    folder: has a folder for each host, which is its disk. Programs know it by another path; see `path_of`.
     now_us: the virtual time of the current run.
     digest: a hash of all that the hosts have sent in it.
     escape: why that run has ended early and cannot be trusted, or None.
-    heap_mb: what the heap has grown to. Threads that were killed at a monitor are never freed.
+    heap_mb: what the heap holds. After `end`, a number above 400 includes no garbage.
+    is_interrupted: is asked while the JVM is silent. If it returns True, the run ends with an escape.
     """
 
     def __init__(
@@ -140,27 +159,30 @@ class VirtualJvm:
         static_parts: StaticParts,
         options: Sequence[str] = (),
         agents: str = "",
+        most_heap_mb: int = 1_024,
     ) -> None:
-        self._root = new_root()
+        self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
+        self.most_heap_mb = most_heap_mb
+        self.is_interrupted: Callable[[], bool] = lambda: False
+        self._threads: list[JavaThread] = []
         self.folder = self._root / "hosts"
         self.now_us = self.heap_mb = 0
         self.digest = ""
         self.escape: str | None = None
         self._commands: list[str] = []
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `close` closes it
-        own = (f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}", *options)
+        own = (f"-Xmx{most_heap_mb}m", f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}")
         entries = os.pathsep.join(map(str, entries_of(class_path)))
         lists = map(",".join, static_parts)
         launcher = os.pathsep.join(filter(None, (str(runtime.classes), agents)))
         main = ("-cp", launcher, "fencepost.launcher.Main", str(self._root), entries, *lists)
         self._process = subprocess.Popen(
-            [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *main],
+            [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *options, *main],
             cwd=self._root,
-            env={name: value for name, value in os.environ.items() if name not in _FOREIGN_OPTIONS},
+            env={name: value for name, value in os.environ.items() if name not in _FOREIGN_OPTIONS} | JVM_LOCALE,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,
-            encoding="utf-8",
             start_new_session=True,  # Ctrl-C is for the driver
         )
 
@@ -190,6 +212,7 @@ class VirtualJvm:
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.now_us, self.digest, self.escape = 0, "", None
+        self._threads = []
         self._send("begin", seed % 2**63)
 
     def run_until(self, time_us: int) -> list[Message]:
@@ -198,14 +221,13 @@ class VirtualJvm:
             return []
         self._send("run", time_us)
         assert self._process.stdin is not None
-        assert self._process.stdout is not None
         with contextlib.suppress(BrokenPipeError):
-            self._process.stdin.write("".join(self._commands))
+            self._process.stdin.write("".join(self._commands).encode())
             self._process.stdin.flush()
         self._commands.clear()
         messages: list[Message] = []
-        for line in self._process.stdout:
-            match line.rstrip("\n").split("\t"):
+        for line in self._answer():
+            match line.split("\t"):
                 case "said", at_us, host, text:
                     messages.append(Said(int(at_us), int(host), text))
                 case "sync", at_us, host, has_ended, path:
@@ -215,32 +237,71 @@ class VirtualJvm:
                     messages.append(FileChanged(int(at_us), int(host), *changed))
                 case "exited", at_us, host, code:
                     messages.append(Exited(int(at_us), int(host), int(code)))
-                case "reached", at_us, digest, heap_mb, escape:
-                    self.now_us, self.digest, self.escape = int(at_us), digest, escape or None
-                    self.heap_mb = int(heap_mb)
+                case "thread", *fields:
+                    self._threads.append(JavaThread.of(*fields))
+                case "escaped", why:
+                    self.escape = why + self._stack_of_runaway()
+                case "machine-failed", error:
+                    self.escape = machine_failure(error)
+                case "reached", at_us, digest, heap_mb:
+                    self.now_us, self.digest, self.heap_mb = int(at_us), digest, int(heap_mb)
                     return messages
         self.escape = self._last_words()
         return messages
 
+    def _answer(self) -> Iterator[str]:
+        """Yield the JVM's lines until it ends. It writes nothing after a line `reached` until it gets a command."""
+        assert self._process.stdout is not None
+        pipe, rest, waits = self._process.stdout.fileno(), b"", 0
+        readable = select.poll()
+        readable.register(pipe, select.POLLIN)
+        while True:
+            if readable.poll(_WAIT_S * 1_000):
+                if not (chunk := os.read(pipe, 1 << 20)):
+                    return
+                *lines, rest = (rest + chunk).split(b"\n")
+                yield from map(bytes.decode, lines)
+            elif self.is_interrupted():
+                waits += 1
+                self._process.send_signal(signal.SIGTERM if waits < _WAITS_FOR_END else signal.SIGKILL)
+
+    def _stack_of_runaway(self) -> str:
+        thread = next((one for one in self._threads if one.activity is Activity.RUNS_AWAY), None)
+        return "" if thread is None else f", at {' < '.join(thread.own_frames[:_SHOWN_FRAMES])}"
+
     def _last_words(self) -> str:
-        code = self._process.wait()
+        if (code := self._process.wait()) == _OUT_OF_MEMORY:
+            return (
+                f"the JVM has run out of memory, with a heap of {self.most_heap_mb:,} MB; use fewer servers or "
+                "partitions, smaller buffers or a shorter run"
+            )
         self._errors.seek(0)
         last = self._errors.read().decode(errors="replace").strip().rpartition("\n")[2]
-        return f"the JVM exited with code {code}{': ' if last else ''}{last:.300}"
+        how = f"was killed by signal {-code}" if code < 0 else f"exited with code {code}"
+        return f"the JVM {how}{': ' if last else ''}{last:.300}"
+
+    @contextlib.contextmanager
+    def changing_files(self) -> Iterator[None]:
+        """Make an OSError of the driver's own work on the hosts' disks end the run, as one of a program does."""
+        try:
+            yield
+        except OSError as error:
+            self.escape = self.escape or machine_failure(str(error))
 
     def end(self) -> None:
         """Kill all processes of the run. Their disks and logs stay until the next one begins."""
-        self._send("write-logs")
         self._send("end")
         self.run_until(self.now_us)
 
+    def path_of(self, file: Path) -> str:
+        """Return the path by which programs know a file in `folder`. It is the same on every machine."""
+        return f"/{file.relative_to(self._root)}"
+
     def log_of(self, host: int) -> list[tuple[int, str]]:
         """Return the lines that the host's processes have printed, each with its time in microseconds."""
-        self._send("write-logs")
-        self.run_until(-1)
         file = self.folder / f"{host}.log"
-        text = file.read_text(encoding="utf-8", errors="replace") if file.exists() else ""
-        lines = (line.partition("\t") for line in text.split("\n") if line)
+        text = file.read_bytes().decode(errors="replace") if file.exists() else ""
+        lines = (line.partition("\t") for line in text.split("\n") if "\t" in line)  # a full disk can cut the last one
         return [(int(time_us), line) for time_us, _, line in lines]
 
     def _send(self, *words: object) -> None:
@@ -250,6 +311,14 @@ class VirtualJvm:
         self._commands.append(f"{line}\n")
 
     # --- observation, which changes no run ----------------------------------------------------------------------------
+
+    def threads(self) -> list[JavaThread]:
+        """Return the threads of all processes. After an escape, they are those of that moment, if any are known."""
+        if self.escape is None:
+            self._threads = []
+            self._send("list-threads")
+            self.run_until(-1)
+        return self._threads
 
     def watch_files(self, pattern: str) -> None:
         """Report all changes of the files whose paths match, and the moves, deletions and losses of all files."""
@@ -344,7 +413,7 @@ class VirtualJvm:
 
     def fail_folder(self, host: int, folder: Path, is_failed: bool) -> None:
         """Make each read, write and sync of the open files in a folder fail, or work again."""
-        self._send("host", host, "fail-folder" if is_failed else "repair-folder", f"{folder}/")
+        self._send("host", host, "fail-folder" if is_failed else "repair-folder", f"{self.path_of(folder)}/")
 
     # --- links, each in one direction ---------------------------------------------------------------------------------
 

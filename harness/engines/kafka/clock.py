@@ -22,6 +22,7 @@ class VirtualClock(RunClock):
 
     def __init__(self, jvm: VirtualJvm, receive: Callable[[Message], None]) -> None:
         self.jvm = jvm
+        jvm.is_interrupted = lambda: self.interrupted is not None and self.interrupted.is_set()
         self.origin_us: int | None = None
         self.before_turn: Callable[[int], None] = lambda _: None
         self._receive = receive
@@ -46,7 +47,8 @@ class VirtualClock(RunClock):
             if self._due and self._due[0][0] <= self.elapsed_us:
                 self.callbacks += 1
                 _, _, callback, arguments = heapq.heappop(self._due)
-                callback(*arguments)
+                with self.jvm.changing_files():
+                    callback(*arguments)
             else:
                 next_us = min(until_us, self._due[0][0]) if self._due else until_us
                 self.run_jvm(min(_TURN_US, next_us - self.elapsed_us))

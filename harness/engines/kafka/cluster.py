@@ -57,6 +57,10 @@ class VirtualCluster(MemberCluster):
     # --- the start ----------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
+        with self.clock.jvm.changing_files():
+            self._start()
+
+    def _start(self) -> None:
         nodes = list(dict.fromkeys((*self.controllers, *self.brokers)))
         self.start_program(OBSERVER_HOST)
         self.start_program(_OPERATORS_HOST)
@@ -119,10 +123,10 @@ class VirtualCluster(MemberCluster):
     def command(self, node_id: int) -> Sequence[str]:
         if node_id in self.programs:
             return self.programs[node_id].command()
-        folder = self.host(node_id).disk.folder
+        folder = self.clock.jvm.path_of(self.host(node_id).disk.folder)
         if node_id in self.zookeepers:
-            return [zookeeper.MAIN_CLASS, str(folder / zookeeper.CONFIGURATION_FILE)]
-        return [servers.MAIN_CLASS, str(folder / servers.SERVER_PROPERTIES)]
+            return [zookeeper.MAIN_CLASS, f"{folder}/{zookeeper.CONFIGURATION_FILE}"]
+        return [servers.MAIN_CLASS, f"{folder}/{servers.SERVER_PROPERTIES}"]
 
     def start_node(self, node_id: int) -> None:
         was_running = self.is_running(node_id)

@@ -2,6 +2,7 @@
 
 import signal
 from collections.abc import Sequence
+from pathlib import Path
 
 from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm, address_of
@@ -24,7 +25,8 @@ class VirtualHost(ServerHost):
 
     def start(self, command: Sequence[str]) -> None:
         if not self._is_running:
-            self.disk.save_initial_files()
+            with self._jvm.changing_files():
+                self.disk.save_initial_files()
             self._jvm.start(self.node_id, *command)
             self._is_running, self._exit_code = True, None
 
@@ -67,9 +69,12 @@ class VirtualHost(ServerHost):
     def stall_disk(self, by: int) -> None:
         self._jvm.stall_disk(self.node_id, by)
 
+    def path_of(self, file: Path) -> str:
+        return self._jvm.path_of(file)
+
     def log_text(self) -> str:
         """Return the log. Each entry begins with its time in the history, which is negative during the start."""
-        origin_us, folder = self._clock.origin_us or 0, f"{self._jvm.folder}/"
+        origin_us, folder = self._clock.origin_us or 0, f"{self.path_of(self._jvm.folder)}/"
         return "".join(
             f"{line}\n" if line[:1].isspace() else f"[{(time_us - origin_us) / 1_000_000:.3f} s] {line}\n"
             for time_us, line in self._jvm.log_of(self.node_id)

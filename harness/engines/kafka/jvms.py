@@ -1,6 +1,7 @@
 """Compiles the Java programs for a release, and keeps a JVM from one run to the next."""
 
 import atexit
+import math
 import os
 import re
 from collections.abc import Iterator
@@ -8,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.class_paths import entries_of, release_of
 from fencepost.harness.jvm.build import built_runtime
 from fencepost.harness.jvm.virtual_jvm import StaticParts, VirtualJvm
@@ -16,10 +18,16 @@ _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.
 _LOGGING = re.compile(r"slf4j-(reload4j|log4j12|simple)-|log4j-slf4j")
 #: The metrics library has a static pool and static histograms, which nothing reads. Producers learn how well each topic
-#: compresses.
-_STATIC_PARTS = StaticParts(["meter-tick"], ["com.yammer.metrics.core.Histogram.update"], ["CompressionRatioEstimator"])
-#: Each run leaves some memory behind, so a JVM is replaced when its heap has grown to this. Its limit is 1,200 MB.
-_MOST_HEAP_MB = 750
+#: compresses. The gauges in the library's registry would keep dead servers in memory.
+_STATIC_PARTS = StaticParts(
+    ["meter-tick"],
+    ["com.yammer.metrics.core.Histogram.update"],
+    ["CompressionRatioEstimator", "KafkaYammerMetrics.INSTANCE.metricsRegistry.metrics"],
+)
+#: A build may keep dead servers in other static fields. Its JVM is replaced when runs have left this much behind.
+_MOST_LEFT_MB = 450
+#: The heap's limit is a multiple of the step, so that one JVM fits all generated clusters.
+_BASE_HEAP_MB, _SERVER_HEAP_MB, _HEAP_STEP_MB = 1_024, 40, 2_048
 
 
 class Agent(NamedTuple):
@@ -51,25 +59,36 @@ def with_programs(class_path: str) -> str:
     return f"{built_runtime().compile_program('virtual-kafka', sources, release, failure)}{os.pathsep}{release}"
 
 
+def heap_mb_for(setup: VirtualSetup) -> int:
+    """Return the limit of the heap for a cluster. Each broker allocates its log cleaner's buffer when it starts."""
+    brokers, servers = setup.shape.brokers, setup.shape.brokers + setup.shape.controllers
+    buffer = setup.servers.get("log.cleaner.dedupe.buffer.size", "").strip()
+    buffers_mb = brokers * int(buffer) >> 20 if buffer.isdecimal() else 0  # Kafka refuses any other value
+    return math.ceil((_BASE_HEAP_MB + servers * _SERVER_HEAP_MB + buffers_mb) / _HEAP_STEP_MB) * _HEAP_STEP_MB
+
+
 @contextmanager
-def borrowed_jvm(class_path: str, is_fresh: bool = False, agent: Agent = NO_AGENT) -> Iterator[VirtualJvm]:
+def borrowed_jvm(
+    class_path: str, is_fresh: bool = False, agent: Agent = NO_AGENT, heap_mb: int = _HEAP_STEP_MB
+) -> Iterator[VirtualJvm]:
     """Yield a JVM for one run. A later run finds its classes loaded and compiled, and costs about half as much.
 
     class_path: from `with_programs`.
     is_fresh: the JVM is new, and ends with the block.
+    heap_mb: from `heap_mb_for`.
     """
     slot, key = agent.is_of_baseline, (class_path, agent)
-    if not is_fresh and slot in _kept and _kept[slot][0] != key:
+    if not is_fresh and slot in _kept and (_kept[slot][0] != key or _kept[slot][1].most_heap_mb < heap_mb):
         _kept.pop(slot)[1].close()
     if slot in _kept and not is_fresh:
         jvm = _kept.pop(slot)[1]
     else:
-        jvm = VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, agent.options, agent.class_path)
+        jvm = VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, agent.options, agent.class_path, heap_mb)
     is_kept = False
     try:
         yield jvm
         jvm.end()
-        is_kept = not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_HEAP_MB
+        is_kept = not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_LEFT_MB
     finally:
         if is_kept:
             _kept[slot] = key, jvm

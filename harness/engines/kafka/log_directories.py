@@ -35,8 +35,8 @@ class LogDirectories:
     @property
     def properties(self) -> dict[str, str]:
         """The server's settings that name the directories."""
-        separate = {"metadata.log.dir": str(self._metadata)} if self._storage else {}
-        return {"log.dirs": ",".join(map(str, self._folders.values())), **separate}
+        separate = {"metadata.log.dir": self._host.path_of(self._metadata)} if self._storage else {}
+        return {"log.dirs": ",".join(map(self._host.path_of, self._folders.values())), **separate}
 
     def format(self, keeps_voters: bool) -> None:
         """Create all directories anew. Without `keeps_voters`, the server begins as an observer of the quorum."""

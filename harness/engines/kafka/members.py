@@ -7,6 +7,7 @@ from fencepost.harness.engines.kafka.log_directories import LogDirectories
 from fencepost.harness.engines.kafka.observer import VirtualObserver
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.java.properties import write_properties
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.real.kafka import servers
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
@@ -62,15 +63,15 @@ class MemberCluster(ProgramCluster):
 
     def _format_command(self, storage: Path) -> Sequence[str]:
         """Return the command that formats the directory of which all servers get copies."""
-        self._storage, setup = storage, self.setup
+        self._storage, setup, path_of = storage, self.setup, self.clock.jvm.path_of
         if not self._is_dynamic:
-            return servers.format_command(storage, {**setup.servers, **servers.FORMATTED_NODE}, setup.levels)
+            return servers.format_command(storage, {**setup.servers, **servers.FORMATTED_NODE}, setup.levels, path_of)
         voters = ",".join(
             f"{node}@{self._controller_address(node)}:{servers.in_base64(servers.directory_id(node))}"
             for node in self.controllers
         )
         command = servers.format_command(
-            storage, {**setup.servers, **self._identity(self.controllers[0])}, setup.levels
+            storage, {**setup.servers, **self._identity(self.controllers[0])}, setup.levels, path_of
         )
         return [*command, f"--initial-controllers={voters}"]
 
@@ -84,7 +85,7 @@ class MemberCluster(ProgramCluster):
 
     def _write_settings(self, node: int) -> None:
         settings = {**self.setup.servers, **self._identity(node), **self._directories[node].properties}
-        servers.write_properties(self.host(node).disk.folder / servers.SERVER_PROPERTIES, settings)
+        write_properties(self.host(node).disk.folder / servers.SERVER_PROPERTIES, settings)
 
     # --- brokers and voters -------------------------------------------------------------------------------------------
 

@@ -76,7 +76,7 @@ class ProgramCluster(ObservedCluster):
     @property
     def doubts(self) -> list[str]:
         escape = self.clock.jvm.escape
-        return self._doubts if escape is None else [f"the run left virtual time: {escape}", *self._doubts]
+        return self._doubts if escape is None else [escape, *self._doubts]
 
     def _ended(self, node_id: int, how: str, **fields: Any) -> None:
         super()._ended(node_id, how, **fields)

@@ -14,7 +14,7 @@ from fencepost.harness.engines.kafka.clients import VirtualClients
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.features import with_features
 from fencepost.harness.engines.kafka.generation import THEME_DURATION_US, generated
-from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, with_programs
+from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, with_programs
 from fencepost.harness.engines.kafka.known_flaws import known_flaws_in
 from fencepost.harness.engines.kafka.operations import operations_of, workload_header
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -89,7 +89,7 @@ class VirtualTarget:
 
     @contextmanager
     def open_cluster(self, seed: int, is_fresh: bool = False) -> Iterator[VirtualCluster]:
-        with borrowed_jvm(self._class_path, is_fresh, self._agent) as jvm:
+        with borrowed_jvm(self._class_path, is_fresh, self._agent, heap_mb_for(self._virtual)) as jvm:
             jvm.begin(seed)
             cluster = VirtualCluster(self._virtual, jvm, self._class_path, self._has_evidence)
             if cluster.evidence is not None:

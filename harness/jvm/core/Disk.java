@@ -9,7 +9,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** The disk of a host. It is the real folder that is named after the host's id, but a sync only takes virtual time. */
+/** The disk of a host. It is a real folder (see `Folders`), but a sync only takes virtual time. */
 public final class Disk {
     /** A sync takes 1 to 3 ms. */
     private static final long LEAST_SYNC_NS = 1_000_000;
@@ -30,7 +30,7 @@ public final class Disk {
 
     Disk(Host host) {
         this.host = host;
-        prefix = Simulation.folder().resolve(String.valueOf(host.id)) + "/";
+        prefix = Folders.PREFIX + host.id + "/";
         dice = new Dice(-host.id);
     }
 
@@ -53,7 +53,7 @@ public final class Disk {
     /** Takes the time of a sync in the calling thread, which no interrupt ends. */
     void sync() {
         Threads.work(LEAST_SYNC_NS + dice.below(SYNC_SPREAD_NS) + extraSyncNs);
-        while (stalls > 0) Threads.work(STALL_CHECK_NS);
+        for (Loop.end(); stalls > 0; Loop.end()) Threads.work(STALL_CHECK_NS);
     }
 
     /** Returns the file that a process has just opened, or null for a folder and for what is not on this disk. */

@@ -1,7 +1,9 @@
 package fencepost.core;
 
+import java.io.Closeable;
 import java.io.File;
 import java.io.FileDescriptor;
+import java.io.FileInputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -29,10 +31,12 @@ public final class Disks {
         return names;
     }
 
-    public static DirectoryStream<Path> sorted(DirectoryStream<Path> stream) {
+    public static DirectoryStream<Path> sorted(DirectoryStream<Path> stream) throws IOException {
         if (!Simulation.isSimulated()) return stream;
         TreeSet<Path> entries = new TreeSet<>();
-        stream.forEach(entries::add);
+        try (stream) {
+            stream.forEach(entries::add);
+        }
         return new DirectoryStream<>() {
             @Override
             public Iterator<Path> iterator() {
@@ -40,9 +44,7 @@ public final class Disks {
             }
 
             @Override
-            public void close() throws IOException {
-                stream.close();
-            }
+            public void close() {}
         };
     }
 
@@ -51,26 +53,39 @@ public final class Disks {
         return file.exists() ? Clocks.currentTimeMillis() : 0;
     }
 
-    /** The death of a process closes its channels, and so releases its locks. */
     public static FileChannel opened(FileChannel channel) {
         if (Simulation.isSimulated() && Simulation.process().host.disk.has(((FileChannelImpl) channel).path)) {
-            Simulation.process().atDeath(() -> close(channel));
             FileChannelImpl file = (FileChannelImpl) channel;
+            closeAtDeath(channel, file.path);
             if (file.fd.simulated == null) file.fd.simulated = disk().opened(file.path);
         }
         return channel;
     }
 
-    private static void close(FileChannel channel) {
-        try {
-            channel.close();
-        } catch (IOException failure) {
-            Simulation.escape("a file of a dead process cannot be closed: " + failure);
-        }
+    /** The death of a process closes its files, and so releases its locks. Otherwise that would wait for the collector. */
+    private static void closeAtDeath(Closeable file, String path) {
+        if (!disk().has(path)) return;
+        Simulation.process().atDeath(() -> {
+            try {
+                file.close();
+            } catch (IOException failure) {
+                Simulation.escape("a file of a dead process cannot be closed: " + failure);
+            }
+        });
     }
 
     public static void opened(FileOutputStream stream, File file, boolean appends) {
-        if (Simulation.isSimulated()) stream.fd.simulated = disk().opened(file.getPath());
+        if (!Simulation.isSimulated()) return;
+        stream.fd.simulated = disk().opened(file.getPath());
+        if (stream.getClass() == FileOutputStream.class) closeAtDeath(stream, file.getPath()); // a subclass could run the program's code
+    }
+
+    public static void opened(FileInputStream stream, File file) {
+        if (Simulation.isSimulated() && stream.getClass() == FileInputStream.class) closeAtDeath(stream, file.getPath());
+    }
+
+    public static void opened(RandomAccessFile opened, File file, String mode) {
+        if (Simulation.isSimulated() && opened.getClass() == RandomAccessFile.class) closeAtDeath(opened, file.getPath());
     }
 
     private static Disk disk() {

@@ -1,6 +1,8 @@
 package fencepost.core;
 
 import java.io.ByteArrayOutputStream;
+import java.io.FileOutputStream;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
@@ -8,15 +10,18 @@ import java.util.function.IntConsumer;
 
 /** A machine with an address, a wall clock, a disk, a log, and at most one process at a time. */
 public final class Host {
+    /** One step logs at most this much, so that an endless loop cannot fill the machine's disk. */
+    private static final int MOST_BYTES_OF_STEP = 4 << 20;
+
     public final int id;
     /** 10.0.x.y, where x and y are the bytes of the id. */
     public final InetAddress address;
     public final Disk disk;
     /** How far its wall clock is ahead. */
     public long clockOffsetNs;
-    private final ByteArrayOutputStream log = new ByteArrayOutputStream();
+    SimulatedProcess process;
+    private FileOutputStream log;
     private boolean isInLine;
-    private SimulatedProcess process;
     private int starts;
 
     Host(int id) {
@@ -66,23 +71,33 @@ public final class Host {
         if (isRunning()) process.resume();
     }
 
-    /** Appends to the log. Each line there begins with the virtual time in microseconds, and a tab. */
+    /**
+     * Appends to the log in the calling thread. Each line there begins with the virtual time in microseconds, and a tab.
+     * Nothing is buffered, so the log outlives the JVM.
+     */
     public void write(byte[] bytes, int offset, int length) {
+        if ((Simulation.thread().loggedBytes += length) > MOST_BYTES_OF_STEP) return;
+        ByteArrayOutputStream lines = new ByteArrayOutputStream();
         int end = offset + length;
         for (int begin = offset; begin < end; ) {
-            if (!isInLine) log.writeBytes((Simulation.nowNs() / 1_000 + "\t").getBytes(StandardCharsets.US_ASCII));
+            if (!isInLine) lines.writeBytes((Simulation.nowNs() / 1_000 + "\t").getBytes(StandardCharsets.US_ASCII));
             int next = begin;
             while (next < end && bytes[next++] != '\n') { }
-            log.write(bytes, begin, next - begin);
+            lines.write(bytes, begin, next - begin);
             isInLine = bytes[next - 1] != '\n';
             begin = next;
         }
+        try {
+            if (log == null) log = new FileOutputStream(Folders.PREFIX + id + ".log", true);
+            lines.writeTo(log);
+        } catch (IOException failure) {
+            Simulation.failMachine(failure.getMessage());
+        }
     }
 
-    /** Returns what was logged since the last call. */
-    public byte[] takeLog() {
-        byte[] taken = log.toByteArray();
-        log.reset();
-        return taken;
+    /** Kills the process and closes the log, at the end of a run. */
+    void end() throws IOException {
+        kill();
+        if (log != null) log.close();
     }
 }

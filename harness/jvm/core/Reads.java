@@ -20,6 +20,7 @@ public final class Reads {
     public static void beforeRead(FileChannelImpl channel, ByteBuffer into, long position) throws IOException {
         if (!Simulation.isSimulated() || !Simulation.process().host.disk.has(channel.path)) return;
         SimulatedThread thread = Simulation.thread();
+        Loop.turn();
         thread.readNs += READ_NS + into.remaining() * BYTE_NS;
         if (thread.readNs >= CHARGE_NS) thread.work(thread.readNs * (thread.busySteps > STEPS_OF_BUSY_LOOP ? SLOWDOWN : 1));
         thread.process.host.disk.requireWorking(channel.path);

@@ -51,6 +51,7 @@ final class SimulatedFile {
 
     void endWrite(ByteBuffer[] buffers, int offset) {
         for (int index = 0; index < writing.length; index++) wrote(writing[index].limit(buffers[offset + index].position()));
+        writing = null; // a view keeps its whole buffer, and that of a snapshot has 8 MB
     }
 
     void wrote(ByteBuffer data) {
@@ -90,11 +91,15 @@ final class SimulatedFile {
     }
 
     void loseUnsynced() throws IOException {
-        if (!isWritten || !new File(path).isFile()) return;
+        File real = new File(path);
+        if (!isWritten || !real.isFile()) return;
+        // Only root may change a file that its program has made read-only, as Kafka does with snapshots.
+        boolean isReadOnly = !real.canWrite() && real.setWritable(true);
         try (RandomAccessFile file = new RandomAccessFile(path, "rw")) {
             file.setLength(syncedBytes);
             file.setLength(syncedLength);
         }
+        if (isReadOnly) real.setWritable(false);
         if (writtenBytes > syncedBytes) disk.report(FileWatcher.Change.LOST, path, syncedBytes, null);
         writtenBytes = syncedBytes;
     }

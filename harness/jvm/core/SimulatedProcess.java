@@ -20,6 +20,9 @@ public final class SimulatedProcess {
     private final IntConsumer onExit;
     private final Set<Runnable> atDeath = new LinkedHashSet<>();
     private final List<Event> overdue = new ArrayList<>();
+    /** Those that have not ended. */
+    final Set<SimulatedThread> threads = new LinkedHashSet<>();
+    private final List<Object> kept = new ArrayList<>();
     private final Dice dice;
     private boolean isDead;
     private boolean isPaused;
@@ -48,6 +51,11 @@ public final class SimulatedProcess {
         atDeath.remove(action);
     }
 
+    /** Keeps the collector from an object until the process dies. */
+    void keep(Object object) {
+        kept.add(object);
+    }
+
     /** Returns whether the event may happen now. A paused process keeps it until it is resumed. */
     boolean admits(Event event) {
         if (isPaused && !isDead) overdue.add(event);
@@ -64,12 +72,15 @@ public final class SimulatedProcess {
 
     void start(Thread facade) {
         if (!facade.isDaemon()) liveUserThreads++;
-        new SimulatedThread(this, facade, ++startedThreads).start();
+        SimulatedThread thread = new SimulatedThread(this, facade, ++startedThreads);
+        threads.add(thread);
+        thread.start();
     }
 
     /** Like a JVM, the process exits when its last thread has ended that is no daemon. */
-    void threadEnded(Thread facade) {
-        if (!facade.isDaemon() && --liveUserThreads == 0 && !isExiting) exit(hasMainFailed ? 1 : 0);
+    void threadEnded(SimulatedThread thread) {
+        if (!thread.facade.isDaemon() && --liveUserThreads == 0 && !isExiting) exit(hasMainFailed ? 1 : 0);
+        threads.remove(thread);
     }
 
     void pause() {
@@ -85,6 +96,9 @@ public final class SimulatedProcess {
     /** Its threads never run again, so no `finally` does. */
     void kill() {
         isDead = true;
+        Simulation.died(threads);
+        threads.clear();
+        kept.clear();
         List<Runnable> actions = List.copyOf(atDeath);
         atDeath.clear();
         actions.forEach(Runnable::run);
@@ -116,7 +130,7 @@ public final class SimulatedProcess {
 
     void halt(int code) {
         kill();
-        onExit.accept(code);
+        if (Simulation.escape() == null) onExit.accept(code); // otherwise the escape may be its cause
         while (true) {
             Thread.interrupted();
             LockSupport.park();

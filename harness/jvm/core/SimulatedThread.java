@@ -25,6 +25,7 @@ final class SimulatedThread implements Executor {
     int draws;
     int locks;
     long readNs;
+    long loggedBytes;
     /** The program's class initialisers that it is in. They run only once in a JVM, so nothing that they do counts. */
     int initialisers;
     final Map<Integer, Integer> rareDraws = new HashMap<>();
@@ -32,15 +33,27 @@ final class SimulatedThread implements Executor {
     boolean isSpinning;
     /** How many of its steps in a row have ended in `work`, and not because it blocked. */
     int busySteps;
+    Loop loop = new Loop();
+    long lastStepNs;
+    /** Whether the watchdog has ended the run while it ran. */
+    boolean hasRunAway;
+    private final int number;
     private final Dice dice;
     private long busyNs;
 
     SimulatedThread(SimulatedProcess process, Thread facade, int number) {
         this.process = process;
         this.facade = facade;
+        this.number = number;
         this.dice = new Dice(process.host.id, process.life, number);
         this.virtual = ThreadInternals.newVirtualThread(this, facade.getName(), this::runFacade);
         virtual.setContextClassLoader(facade.getContextClassLoader());
+    }
+
+    /** All objects have the same identity hash. */
+    @Override
+    public int hashCode() {
+        return number;
     }
 
     void start() {
@@ -58,7 +71,7 @@ final class SimulatedThread implements Executor {
                 hasEnded = true;
                 facade.notifyAll(); // for Thread.join
             }
-            process.threadEnded(facade);
+            process.threadEnded(this);
         }
     }
 
@@ -66,19 +79,21 @@ final class SimulatedThread implements Executor {
     @Override
     public void execute(Runnable continuation) {
         if (!Simulation.isOnCarrier()) {
-            Simulation.escape("a real thread woke thread " + facade.getName() + " of node " + process.host.id);
+            Simulation.escape(Simulation.LEFT + "a real thread woke thread " + facade.getName() + " of node " + process.host.id);
             return;
         }
         long waitNs = LEAST_WAIT_NS + dice.below(WAIT_SPREAD_NS);
         if (dice.oneIn(LONG_WAIT_ONE_IN)) waitNs += dice.below(LONG_WAIT_NS);
         busySteps = busyNs > 0 ? busySteps + 1 : 0;
+        if (busyNs == 0) loop = new Loop();
         Simulation.schedule(busyNs + waitNs, process, this, continuation);
         busyNs = 0;
     }
 
     void beginStep() {
+        lastStepNs = Simulation.nowNs();
         clockReads = draws = locks = initialisers = 0;
-        readNs = 0;
+        readNs = loggedBytes = 0;
         if (!rareDraws.isEmpty()) rareDraws.clear();
         isSpinning = false;
     }

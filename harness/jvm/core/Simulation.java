@@ -1,6 +1,6 @@
 package fencepost.core;
 
-import java.nio.file.Path;
+import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -18,6 +18,8 @@ import java.util.function.BiConsumer;
  * <p>The JDK calls this package while it boots, so its classes with hooks have no static initialiser.
  */
 public final class Simulation {
+    static final String LEFT = "the run left virtual time: ";
+
     /** Null unless the driver watches the files of this run. */
     public static FileWatcher fileWatcher;
     /** Null unless the driver waits for syncs. */
@@ -26,43 +28,46 @@ public final class Simulation {
     private static Thread carrier;
     /** The thread of the current step. It stays set while the JDK puts that thread to sleep. */
     private static SimulatedThread current;
-    private static Thread mounted;
+    private static volatile Thread mounted;
     private static PriorityQueue<Event> events;
     private static TreeMap<Integer, Host> hosts;
     private static List<SimulatedThread> atMonitors;
+    /** The threads of the processes that have died since the last step. */
+    private static List<SimulatedThread> killed;
     private static ArrayDeque<Runnable> observations;
-    private static Path folder;
     private static long seed;
     private static long nowNs;
     private static long scheduledEvents;
     private static volatile long steps;
     private static int runs;
     private static volatile String escape;
+    private static boolean hasMachineFailed;
 
     private Simulation() {}
 
-    /** Begins a new run at time 0. The caller becomes the carrier. `disks` has the folders of the hosts. */
-    public static void begin(long newSeed, Path disks) {
-        folder = disks;
+    /** Begins a new run at time 0. The caller becomes the carrier. */
+    public static void begin(long newSeed) {
         carrier = Thread.currentThread();
         seed = Dice.mix(newSeed);
         events = new PriorityQueue<>();
         hosts = new TreeMap<>();
         atMonitors = new ArrayList<>();
+        killed = new ArrayList<>();
         observations = new ArrayDeque<>();
         fileWatcher = null;
         syncListener = null;
         nowNs = scheduledEvents = steps = 0;
         escape = null;
+        hasMachineFailed = false;
         runs++;
     }
 
     /** Kills all processes, and forgets the run. */
-    public static void end() {
-        hosts.values().forEach(Host::kill);
+    public static void end() throws IOException {
+        for (Host host : hosts.values()) host.end();
         events.clear();
         hosts.clear();
-        atMonitors.clear();
+        releaseDead();
         current = null;
     }
 
@@ -100,6 +105,20 @@ public final class Simulation {
             atMonitors.add(thread);
         }
         unblockAtMonitors();
+        if (!killed.isEmpty()) releaseDead();
+    }
+
+    /** Takes note that the process of these threads has died. */
+    static void died(Collection<SimulatedThread> threads) {
+        killed.addAll(threads);
+    }
+
+    /** Lets the collector have the dead processes, which timers, monitors and connections would keep through their threads. */
+    private static void releaseDead() {
+        events.removeIf(event -> event.process != null && event.process.isDead());
+        killed.forEach(thread -> ThreadInternals.release(thread.virtual));
+        killed.clear();
+        atMonitors.removeIf(thread -> thread.process.isDead());
     }
 
     /** The JDK leaves this to a real thread, which would do it at any time. */
@@ -157,11 +176,25 @@ public final class Simulation {
     }
 
     static boolean isOnCarrier() {
-        return ThreadInternals.currentCarrier() == carrier;
+        return carrier != null && ThreadInternals.currentCarrier() == carrier;
     }
 
     static SimulatedThread thread() {
         return current;
+    }
+
+    /** Returns the thread of the step that is under way, or null. Any thread may ask. */
+    static SimulatedThread running() {
+        return mounted == null ? null : current;
+    }
+
+    public static boolean isInStep() {
+        return mounted != null;
+    }
+
+    /** Adds CPU time to the loop of the running thread, if there is one, and returns its sum. */
+    public static long chargeLoop(long cpuNs) {
+        return running() instanceof SimulatedThread thread ? thread.loop.cpuNs += cpuNs : 0;
     }
 
     /** Returns the process of the calling thread, which must be simulated. */
@@ -176,10 +209,6 @@ public final class Simulation {
     /** Returns how many steps the run has begun. Any thread may ask. */
     public static long steps() {
         return steps;
-    }
-
-    static Path folder() {
-        return folder;
     }
 
     static long seed() {
@@ -203,11 +232,28 @@ public final class Simulation {
         return escape;
     }
 
+    /** Ends the run from outside, and marks the thread that is running. */
+    public static void stopRunaway(String why) {
+        if (escape == null && running() instanceof SimulatedThread thread) thread.hasRunAway = true;
+        escape(why);
+    }
+
+    /** Ends the run, because the real machine has reported this error. */
+    static void failMachine(String error) {
+        hasMachineFailed |= escape == null;
+        escape(error);
+    }
+
+    /** Returns whether `escape` is an error of the real machine. */
+    public static boolean hasMachineFailed() {
+        return hasMachineFailed;
+    }
+
     /** In a simulated thread, ends the run and throws an Error. `what` completes "tried to". */
     public static void refuse(String what) {
         if (!isSimulated()) return;
         String why = describeStep() + " tried to " + what;
-        escape(why);
+        escape(LEFT + why);
         throw new Error(why);
     }
 

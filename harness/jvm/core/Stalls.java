@@ -16,6 +16,7 @@ public final class Stalls {
 
     /** The program's own Lock.lock. The choice follows from the step, as in `Randomness`. */
     public static void lock(Lock lock) {
+        if (Simulation.isSimulated()) Loop.turn();
         long oneIn = ONE_IN[Math.floorMod(Simulation.seed(), ONE_IN.length)];
         if (oneIn > 0 && Simulation.isSimulated() && Simulation.thread().initialisers == 0) {
             SimulatedThread thread = Simulation.thread();

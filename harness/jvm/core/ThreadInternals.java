@@ -1,6 +1,10 @@
 package java.lang;
 
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Executor;
+import java.util.function.BiConsumer;
 
 /** Gives the runtime what only the package java.lang can do with threads. */
 public final class ThreadInternals {
@@ -36,6 +40,35 @@ public final class ThreadInternals {
     /** Returns whether the JVM has listed a virtual thread as the next owner of a monitor. */
     public static boolean awaitsUnblocking(Thread thread) {
         return ((VirtualThread) thread).onWaitingList;
+    }
+
+    /**
+     * Drops all that a thread refers to, which must never run again. The JVM holds the waiters of a monitor for ever,
+     * and through their stacks their whole process. Waking the thread does nothing from now on.
+     */
+    public static void release(Thread thread) {
+        VirtualThread dead = (VirtualThread) thread;
+        dead.cont.tail = null;
+        dead.cont.target = null;
+        dead.scheduler = continuation -> { };
+        dead.timeoutTask = null;
+        dead.setThreadLocals(null);
+    }
+
+    /** Returns the stack of a virtual thread that is not running. Thread.getStackTrace would schedule it again. */
+    public static StackTraceElement[] stackOf(Thread thread) {
+        return ((VirtualThread) thread).cont.getStackTrace();
+    }
+
+    /** Visits each frame of the calling thread, with its local variables and operands. The bits of a primitive are a Long. */
+    public static void visitFrames(BiConsumer<StackWalker.StackFrame, List<Object>> visitor) {
+        LiveStackFrame.getStackWalker(Set.of(StackWalker.Option.RETAIN_CLASS_REFERENCE)).forEach(frame -> {
+            List<Object> values = new ArrayList<>();
+            for (Object[] part : new Object[][] {((LiveStackFrame) frame).getLocals(), ((LiveStackFrame) frame).getStack()}) {
+                for (Object value : part) values.add(value instanceof LiveStackFrame.PrimitiveSlot slot ? (Object) slot.longValue() : value);
+            }
+            visitor.accept(frame, values);
+        });
     }
 
     /** Makes all listed threads runnable, as the JDK's unblocker thread does. It blocks if none is listed. */

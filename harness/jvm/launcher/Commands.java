@@ -2,6 +2,7 @@ package fencepost.launcher;
 
 import fencepost.core.Host;
 import fencepost.core.Simulation;
+import fencepost.core.Stacks;
 import fencepost.network.Link;
 import fencepost.network.Network;
 import fencepost.network.WireTap;
@@ -11,30 +12,36 @@ import java.lang.reflect.InvocationTargetException;
 import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.Arrays;
 
 /**
  * Carries out the driver's commands. Each is a line of words between tabs, and takes effect at the current virtual time.
- * Only `run` is answered. Times are in microseconds.
+ * Only `run` and `list-threads` are answered. Times are in microseconds.
  */
 final class Commands {
-    private final Path folder;
+    private static final int COLLECTED_ABOVE_MB = 400;
+
     private final URLClassLoader loader;
     /** A tap has its own copies of the programs' classes, so that it shares no static state with them. */
     private final ClassLoader tapLoader;
     private final Writer answers;
     private Trace trace;
 
-    Commands(Path folder, URLClassLoader loader, Writer answers) {
-        this.folder = folder;
+    Commands(URLClassLoader loader, Writer answers) {
         this.loader = loader;
         this.tapLoader = new URLClassLoader(loader.getURLs(), loader.getParent());
         this.answers = answers;
     }
 
     void execute(String line) throws IOException {
-        String[] words = line.split("\t", -1);
+        try {
+            execute(line.split("\t", -1));
+        } catch (IOException failure) {
+            if (!Simulation.hasMachineFailed()) throw failure;
+        }
+    }
+
+    private void execute(String[] words) throws IOException {
         switch (words[0]) {
             case "begin" -> begin(Long.parseLong(words[1]));
             case "run" -> runUntil(nanoseconds(words[1]));
@@ -46,21 +53,33 @@ final class Commands {
             case "tap" -> tap(words[1], words[2]);
             case "trace" -> beginTrace(Path.of(words[1]));
             case "write-measurements" -> Files.writeString(Path.of(words[1]), Instrument.measurements());
-            case "write-logs" -> writeLogs();
-            case "end" -> Simulation.end();
+            case "list-threads" -> answers.append(Simulation.escape() == null ? Stacks.lines() : "");
+            case "end" -> end();
             case "host" -> changeHost(Simulation.host(Integer.parseInt(words[1])), words[2], Arrays.copyOfRange(words, 3, words.length));
             case "link" -> changeLink(Integer.parseInt(words[1]), Integer.parseInt(words[2]), words[3], words[4]);
-            default -> throw new IllegalArgumentException(line);
+            default -> throw new IllegalArgumentException(words[0]);
         }
     }
 
     private void begin(long seed) {
         StaticState.reset();
-        Simulation.begin(seed, folder);
+        Simulation.begin(seed);
         Network.begin();
         trace = null;
         Driver.takeMessages();
         Driver.stopsAtMessages = false;
+    }
+
+    /** A large heap is mostly garbage. Only what a collection leaves says whether the JVM must be replaced. */
+    private void end() throws IOException {
+        Simulation.end();
+        Network.current().end();
+        StaticState.reset();
+        if (usedHeapMb() > COLLECTED_ABOVE_MB) System.gc();
+    }
+
+    private static long usedHeapMb() {
+        return Runtime.getRuntime().totalMemory() - Runtime.getRuntime().freeMemory() >> 20;
     }
 
     private void beginTrace(Path file) {
@@ -74,15 +93,24 @@ final class Commands {
         Simulation.stopEarly();
     }
 
-    /** Answers with the programs' messages, and then with the time, the digest, the heap in MB, and what has escaped. */
     private void runUntil(long untilNs) throws IOException {
         Simulation.runUntil(untilNs);
         if (trace != null) trace.write();
-        String escape = Simulation.escape() == null ? "" : Simulation.escape().replaceAll("\\s+", " ");
-        String digest = Long.toHexString(Network.current().digest());
-        String heap = String.valueOf(Runtime.getRuntime().totalMemory() >> 20);
+        answer();
+    }
+
+    /**
+     * Answers with the programs' messages, and then with the time, the digest and the heap in MB. After an escape, its
+     * reason and all threads come between them.
+     */
+    synchronized void answer() throws IOException {
         answers.append(Driver.takeMessages());
-        answers.append(String.join("\t", "reached", String.valueOf(Simulation.nowNs() / 1_000), digest, heap, escape)).append('\n');
+        if (Simulation.escape() != null) {
+            String kind = Simulation.hasMachineFailed() ? "machine-failed" : "escaped";
+            answers.append(Stacks.lines()).append(kind).append('\t').append(Simulation.escape().replaceAll("\\s+", " ")).append('\n');
+        }
+        String digest = Long.toHexString(Network.current().digest());
+        answers.append(String.join("\t", "reached", String.valueOf(Simulation.nowNs() / 1_000), digest, String.valueOf(usedHeapMb()))).append('\n');
         answers.flush();
     }
 
@@ -91,13 +119,6 @@ final class Commands {
             Network.current().tap = (WireTap) tapLoader.loadClass(className).getConstructor(String.class).newInstance(argument);
         } catch (ReflectiveOperationException missing) {
             Simulation.escape("the tap " + className + " cannot be started: " + missing);
-        }
-    }
-
-    private void writeLogs() throws IOException {
-        for (Host host : Simulation.hosts()) {
-            byte[] log = host.takeLog();
-            if (log.length > 0) Files.write(folder.resolve(host.id + ".log"), log, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
         }
     }
 
@@ -130,10 +151,15 @@ final class Commands {
         try {
             loader.loadClass(mainClass).getMethod("main", String[].class).invoke(null, (Object) arguments);
         } catch (InvocationTargetException failure) {
-            throw new RuntimeException(failure.getCause());
+            Commands.<RuntimeException>rethrow(failure.getCause());
         } catch (ReflectiveOperationException missing) {
             Simulation.escape("the program " + mainClass + " cannot be started: " + missing);
         }
+    }
+
+    @SuppressWarnings("unchecked") // so that the log has the program's own exception, even a checked one
+    private static <T extends Throwable> void rethrow(Throwable failure) throws T {
+        throw (T) failure;
     }
 
     private static void changeLink(int from, int to, String change, String value) {

@@ -28,8 +28,8 @@ import java.util.stream.Stream;
 
 /**
  * Main FOLDER CLASS_PATH THREADS METHODS CLASSES: runs simulations as its standard input commands, and answers on its standard
- * output. It deletes FOLDER and exits when that input ends, or when its parent has died. The last three are lists
- * with commas: the fields of `StaticParts` in virtual_jvm.py.
+ * output. It deletes FOLDER, its working directory, and exits when that input ends, or when its parent has died. The last
+ * three are lists with commas: the fields of `StaticParts` in virtual_jvm.py.
  */
 public final class Main {
     private static final PrintStream REAL_ERRORS = System.err;
@@ -46,10 +46,10 @@ public final class Main {
         ServerSocket.setSocketFactory(BlockingSocket::new);
         System.setOut(new PrintStream(new HostLog(), false, UTF_8));
         System.setErr(System.out);
-        new Watchdog(why -> exit(folder, why)).start();
 
         Writer answers = new BufferedWriter(new OutputStreamWriter(new FileOutputStream(FileDescriptor.out), UTF_8));
-        Commands commands = new Commands(folder.resolve("hosts"), loader, answers);
+        Commands commands = new Commands(loader, answers);
+        new Watchdog(() -> abandonStep(commands), () -> exit(folder)).start();
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, UTF_8));
         try {
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
@@ -59,9 +59,20 @@ public final class Main {
             }
         } catch (Throwable failure) {
             failure.printStackTrace(REAL_ERRORS);
-            exit(folder, "the runtime failed: " + failure);
+            REAL_ERRORS.println("the runtime failed: " + failure);
+            Runtime.getRuntime().halt(1);
         }
-        exit(folder, null);
+        exit(folder);
+    }
+
+    /** Answers in place of the carrier, and ends the JVM. The logs stay for the driver. */
+    private static void abandonStep(Commands commands) {
+        try {
+            commands.answer();
+        } catch (IOException | RuntimeException failure) {
+            REAL_ERRORS.println(Simulation.escape());
+        }
+        Runtime.getRuntime().halt(1);
     }
 
     private static List<String> names(String withCommas) {
@@ -74,15 +85,14 @@ public final class Main {
         return urls.toArray(URL[]::new);
     }
 
-    /** Ends the JVM. With a reason, that is the last line of its standard error, and the exit code is 1. */
-    private static void exit(Path folder, String why) {
-        if (why != null) REAL_ERRORS.println(why);
+    /** Ends the JVM after its driver, and deletes its files. */
+    private static void exit(Path folder) {
         try (Stream<Path> files = Files.walk(folder)) {
             files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
         } catch (IOException | RuntimeException ignored) {
             // The driver deletes the folder too.
         }
-        Runtime.getRuntime().halt(why == null ? 0 : 1);
+        Runtime.getRuntime().halt(0);
     }
 
     /** Sends what a simulated thread prints to the log of its host. */

@@ -1,15 +1,16 @@
 package fencepost.launcher;
 
+import static java.lang.classfile.MethodTransform.transformingCode;
 import static java.lang.constant.ConstantDescs.CD_Object;
 import static java.lang.constant.ConstantDescs.CD_void;
 import static java.lang.constant.ConstantDescs.CLASS_INIT_NAME;
 import static java.lang.constant.ConstantDescs.MTD_void;
 
+import fencepost.core.Simulation;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.classfile.ClassFile;
 import java.lang.classfile.ClassModel;
-import java.lang.classfile.ClassTransform;
 import java.lang.classfile.CodeBuilder;
 import java.lang.classfile.CodeElement;
 import java.lang.classfile.CodeTransform;
@@ -46,6 +47,8 @@ final class ProgramLoader extends URLClassLoader {
         "Ljava/lang/System;nanoTime", new Target("fencepost.core.Clocks", "readNanoTime"),
         "Ljava/lang/System;currentTimeMillis", new Target("fencepost.core.Clocks", "readCurrentTimeMillis"),
         "Ljava/lang/Thread;currentThread", new Target("fencepost.core.Threads", "currentThread"),
+        "Ljava/lang/Thread;onSpinWait", new Target("fencepost.core.Loop", "onSpinWait"),
+        "Ljava/lang/Thread;yield", new Target("fencepost.core.Loop", "giveWay"),
         "Ljava/util/concurrent/locks/Lock;lock", new Target("fencepost.core.Stalls", "lock"),
         "Ljava/util/concurrent/locks/ReentrantLock;lock", new Target("fencepost.core.Stalls", "lock"),
         "Ljava/lang/management/ManagementFactory;getPlatformMBeanServer", new Target(StaticState.class.getName(), "noMBeans"));
@@ -57,6 +60,7 @@ final class ProgramLoader extends URLClassLoader {
     private static final ClassFile FILES = ClassFile.of(ClassFile.StackMapsOption.DROP_STACK_MAPS);
 
     private static final ClassDesc THREADS = ClassDesc.of("fencepost.core.Threads");
+    private static final CodeTransform REDIRECT = ProgramLoader::redirect;
     private static final CodeTransform MARK_INITIALISER = new CodeTransform() {
         @Override
         public void atStart(CodeBuilder code) {
@@ -75,7 +79,7 @@ final class ProgramLoader extends URLClassLoader {
 
     /**
      * @param skippedMethods names such as "com.example.Histogram.update"; those that return nothing get an empty body
-     * @param learningClasses the simple names of classes whose static maps each run begins empty
+     * @param learningClasses the simple names of classes whose static maps each run begins empty, or the fields that lead to one map
      */
     ProgramLoader(URL[] classPath, List<String> skippedMethods, List<String> learningClasses) {
         super(classPath, ProgramLoader.class.getClassLoader());
@@ -87,44 +91,49 @@ final class ProgramLoader extends URLClassLoader {
     protected Class<?> findClass(String name) throws ClassNotFoundException {
         URL url = findResource(name.replace('.', '/') + ".class");
         if (url == null) throw new ClassNotFoundException(name);
+        Watchdog.loadedClasses++;
         try (InputStream stream = url.openStream()) {
-            byte[] bytes = withoutSkipped(name, Instrument.rewritten(name, stream.readAllBytes()));
-            bytes = withMarkedInitialiser(redirected(bytes));
+            byte[] bytes = rewritten(name, Instrument.rewritten(name, stream.readAllBytes()));
             Class<?> type = defineClass(name, bytes, 0, bytes.length);
-            if (learningClasses.contains(name.substring(name.lastIndexOf('.') + 1))) StaticState.addMapsOf(type);
+            String simpleName = name.substring(name.lastIndexOf('.') + 1);
+            for (String learning : learningClasses) {
+                if (learning.equals(simpleName)) StaticState.addMapsOf(type);
+                if (learning.startsWith(simpleName + ".")) StaticState.addMapAt(type, learning.substring(simpleName.length() + 1).split("[.]"));
+            }
             return type;
-        } catch (IOException failure) {
+        } catch (IOException | IllegalArgumentException failure) {
+            Simulation.escape("the class " + name + " cannot be loaded: " + failure);
             throw new ClassNotFoundException(name, failure);
         }
     }
 
-    private byte[] withoutSkipped(String className, byte[] original) {
-        if (skippedMethods.stream().noneMatch(method -> method.startsWith(className))) return original;
-        return FILES.transformClass(FILES.parse(original), (type, member) -> {
-            if (member instanceof MethodModel method && method.methodTypeSymbol().returnType().equals(CD_void)
-                    && skippedMethods.contains(className + "." + method.methodName())) {
-                type.withMethodBody(method.methodName(), method.methodType(), method.flags().flagsMask(), CodeBuilder::return_);
-            } else {
-                type.with(member);
+    /** Makes all changes in one pass, because the jumps of a class cannot be read again without its stack maps. */
+    private byte[] rewritten(String className, byte[] original) {
+        ClassModel model = FILES.parse(original);
+        boolean isRedirected = hasRedirected(model);
+        boolean hasSkipped = skippedMethods.stream().anyMatch(method -> method.startsWith(className));
+        if (!isRedirected && !hasSkipped && model.methods().stream().noneMatch(ProgramLoader::isInitialiser)) return original;
+        return FILES.transformClass(model, (type, member) -> {
+            switch (member) {
+                case MethodModel method when hasSkipped && isSkipped(className, method) ->
+                    type.withMethodBody(method.methodName(), method.methodType(), method.flags().flagsMask(), CodeBuilder::return_);
+                case MethodModel method when isInitialiser(method) -> type.transformMethod(method, transformingCode(REDIRECT.andThen(MARK_INITIALISER)));
+                case MethodModel method when isRedirected -> type.transformMethod(method, transformingCode(REDIRECT));
+                default -> type.with(member);
             }
         });
     }
 
-    private static byte[] redirected(byte[] original) {
-        ClassModel model = FILES.parse(original);
-        for (PoolEntry entry : model.constantPool()) {
-            boolean isCall = entry instanceof MemberRefEntry method && targetOf(method.owner().asSymbol(), method.name().stringValue()) != null;
-            if (isCall || entry instanceof FieldRefEntry field && COUNTERS.contains(field.type().stringValue())) {
-                return FILES.transformClass(model, ClassTransform.transformingMethodBodies(ProgramLoader::redirect));
-            }
-        }
-        return original;
+    private boolean isSkipped(String className, MethodModel method) {
+        return method.methodTypeSymbol().returnType().equals(CD_void) && skippedMethods.contains(className + "." + method.methodName());
     }
 
-    private static byte[] withMarkedInitialiser(byte[] original) {
-        ClassModel model = FILES.parse(original);
-        if (model.methods().stream().noneMatch(ProgramLoader::isInitialiser)) return original;
-        return FILES.transformClass(model, ClassTransform.transformingMethodBodies(ProgramLoader::isInitialiser, MARK_INITIALISER));
+    private static boolean hasRedirected(ClassModel model) {
+        for (PoolEntry entry : model.constantPool()) {
+            boolean isCall = entry instanceof MemberRefEntry method && targetOf(method.owner().asSymbol(), method.name().stringValue()) != null;
+            if (isCall || entry instanceof FieldRefEntry field && COUNTERS.contains(field.type().stringValue())) return true;
+        }
+        return false;
     }
 
     private static boolean isInitialiser(MethodModel method) {

@@ -52,6 +52,23 @@ public final class StaticState {
         });
     }
 
+    /** Empties the map to which these fields lead. The first is static. */
+    static void addMapAt(Class<?> type, String[] fields) {
+        RESETS.add(() -> {
+            try {
+                Object value = null;
+                for (String name : fields) {
+                    Field field = (value == null ? type : value.getClass()).getDeclaredField(name);
+                    field.setAccessible(true);
+                    value = field.get(value);
+                }
+                ((Map<?, ?>) value).clear();
+            } catch (ReflectiveOperationException otherBuild) {
+                // Its JVM only has to be replaced sooner.
+            }
+        });
+    }
+
     static void reset() {
         List.copyOf(RESETS).forEach(Runnable::run);
     }

@@ -48,8 +48,12 @@ final class Trace implements FileWatcher {
     }
 
     /** Appends the lines since the last call to the file. */
-    void write() throws IOException {
-        if (!lines.isEmpty()) Files.writeString(file, lines, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+    void write() {
+        try {
+            if (!lines.isEmpty()) Files.writeString(file, lines, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        } catch (IOException failure) {
+            Simulation.escape("the trace cannot be written: " + failure);
+        }
         lines.setLength(0);
     }
 }

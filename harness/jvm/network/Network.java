@@ -38,6 +38,13 @@ public final class Network {
         current = new Network();
     }
 
+    /** Forgets all but the digest, because connections refer to their processes. */
+    public void end() {
+        links.clear();
+        markedWrites.clear();
+        tappedWrite = null;
+    }
+
     public static Network current() {
         return current;
     }

@@ -1,5 +1,6 @@
 package fencepost.network;
 
+import fencepost.core.Loop;
 import fencepost.core.Simulation;
 import fencepost.core.Threads;
 import java.nio.channels.CancelledKeyException;
@@ -75,6 +76,7 @@ final class SimulatedSelector extends AbstractSelector {
             ready = scan();
         }
         isWoken = false;
+        Loop.end();
         chargeBusyLoop(step != Simulation.steps());
         return ready;
     }

@@ -1,6 +1,7 @@
 package fencepost.patcher;
 
 import static java.lang.constant.ConstantDescs.CD_Class;
+import static java.lang.constant.ConstantDescs.CD_Exception;
 import static java.lang.constant.ConstantDescs.CD_Object;
 import static java.lang.constant.ConstantDescs.CD_String;
 import static java.lang.constant.ConstantDescs.CD_boolean;
@@ -26,6 +27,7 @@ import java.lang.classfile.instruction.ReturnInstruction;
 import java.lang.constant.ClassDesc;
 import java.lang.constant.MethodTypeDesc;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -35,6 +37,8 @@ final class ClassPatch {
     private static final ClassDesc CD_THREAD = ClassDesc.ofInternalName(THREAD);
     /** Its salt, which comes from the clock, decides the order of Set.of and Map.of. */
     private static final String SALTED = "java/util/ImmutableCollections";
+    /** The runtime cannot name these classes, so it gets their objects as those of a superclass. */
+    private static final Map<String, ClassDesc> HIDDEN = Map.of("java/lang/VirtualThread", CD_THREAD, "sun/nio/fs/UnixException", CD_Exception);
     private static final String START = "call of Thread.start0";
     private static final String PARENT = "call of currentThread in a constructor of Thread";
     private static final String SALT = "salt in ImmutableCollections";
@@ -60,7 +64,8 @@ final class ClassPatch {
     }
 
     static boolean concerns(String name) {
-        return name.equals("java/lang/Class") || Hook.ALL.stream().anyMatch(hook -> hook.owner().equals(name));
+        boolean isOpened = Hook.OPENED.stream().anyMatch(member -> member.startsWith(name + "."));
+        return name.equals("java/lang/Class") || isOpened || Hook.ALL.stream().anyMatch(hook -> hook.owner().equals(name));
     }
 
     private static String nameOf(Hook hook) {
@@ -117,8 +122,7 @@ final class ClassPatch {
         String signature = methodName + declared.descriptorString();
         List<Hook> hooks = Hook.ALL.stream().filter(one -> one.fits(name, signature)).toList();
         boolean isStatic = (flags & ClassFile.ACC_STATIC) != 0;
-        // The runtime cannot name the class VirtualThread.
-        ClassDesc receiver = name.equals("java/lang/VirtualThread") ? CD_THREAD : self;
+        ClassDesc receiver = HIDDEN.getOrDefault(name, self);
         MethodTypeDesc withThis = isStatic ? declared : declared.insertParameterTypes(0, receiver);
         boolean isPinned = hooks.stream().anyMatch(hook -> hook.kind() == Kind.PINNED);
         if (method.code().isPresent()) hooks.forEach(hook -> applied.accept(nameOf(hook)));
@@ -133,26 +137,27 @@ final class ClassPatch {
         }
         type.withMethod(isPinned ? methodName + PINNED_SUFFIX : methodName, declared, flags, builder -> method.forEach(part -> {
             if (part instanceof CodeModel body) {
-                builder.withCode(code -> writeBody(code, methodName, body, hooks, withThis));
+                builder.withCode(code -> writeBody(code, methodName, body, hooks, withThis, isStatic));
             } else if (!(part instanceof AccessFlags)) {
                 builder.with(part);
             }
         }));
     }
 
-    private void writeBody(CodeBuilder code, String methodName, CodeModel body, List<Hook> hooks, MethodTypeDesc type) {
+    private void writeBody(CodeBuilder code, String methodName, CodeModel body, List<Hook> hooks, MethodTypeDesc type, boolean isStatic) {
         if (!hooks.isEmpty() && hooks.getFirst().kind() == Kind.ALWAYS) {
             delegate(code, hooks.getFirst(), type);
             return;
         }
-        hooks.forEach(hook -> writeEntry(code, hook, type));
+        hooks.forEach(hook -> writeEntry(code, hook, type, isStatic ? 0 : 1));
         for (CodeElement element : body) {
             if (element instanceof ReturnInstruction) hooks.forEach(hook -> writeExit(code, hook, type));
             if (!(element instanceof InvokeInstruction call && redirect(code, methodName, call))) code.with(element);
         }
     }
 
-    private static void writeEntry(CodeBuilder code, Hook hook, MethodTypeDesc type) {
+    /** `first` is the position of the first argument in `type`. */
+    private static void writeEntry(CodeBuilder code, Hook hook, MethodTypeDesc type, int first) {
         switch (hook.kind()) {
             case IF_SIMULATED -> {
                 call(code, "Simulation.isSimulated", MethodTypeDesc.of(CD_boolean));
@@ -163,7 +168,7 @@ final class ClassPatch {
                 code.ifThen(block -> delegate(block, hook, type));
             }
             case BEFORE -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
-            case ARGUMENT -> call(code.aload(0), hook.target(), unary(type.parameterType(0))).astore(0);
+            case ARGUMENT -> call(code.aload(first), hook.target(), unary(type.parameterType(first))).astore(first);
             case ESCAPE -> call(code.loadConstant(hook.target()), "Simulation.refuse", MethodTypeDesc.of(CD_void, CD_String));
             default -> { }
         }
@@ -173,6 +178,7 @@ final class ClassPatch {
         switch (hook.kind()) {
             case AFTER -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
             case RESULT -> call(code, hook.target(), unary(type.returnType()));
+            case OUTCOME -> call(loadAll(code, type), hook.target(), type.insertParameterTypes(0, type.returnType()));
             default -> { }
         }
     }

@@ -25,6 +25,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         ARGUMENT,
         /** The target gets the result, and returns the one to use instead. */
         RESULT,
+        /** The same, but `this` and the arguments follow the result. */
+        OUTCOME,
         /** A simulated thread that calls the method ends the run. The target is the words for what it tried. */
         ESCAPE,
         /** A simulated thread does not give way inside the method, because real threads take the same monitor. */
@@ -45,6 +47,9 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "remove(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/Cleaner", "add(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/Cleaner", "remove(", Kind.PINNED, null),
+        // The garbage collector
+        new Hook("java/lang/ref/Cleaner", "register(", Kind.IF_SIMULATED, "Garbage.register"),
+        new Hook("java/lang/ref/Reference", "<init>(Ljava/lang/Object;Ljava/lang/ref/ReferenceQueue;)", Kind.AFTER, "Garbage.referred"),
         // Processes
         new Hook("java/lang/Runtime", "exit(", Kind.IF_SIMULATED, "Processes.exit"),
         new Hook("java/lang/Runtime", "halt(", Kind.IF_SIMULATED, "Processes.halt"),
@@ -62,6 +67,21 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/util/SplittableRandom", "<init>()", Kind.AFTER, "Randomness.seed"),
         new Hook("java/util/concurrent/ThreadLocalRandom", "nextSeed(", Kind.IF_SIMULATED, "Randomness.nextSeed"),
         new Hook("java/security/SecureRandom", "nextBytes([B)", Kind.IF_SIMULATED, "Randomness.nextBytes"),
+        // Paths
+        new Hook("sun/nio/fs/UnixPath", "getByteArrayForSysCalls(", Kind.RESULT, "Folders.real"),
+        new Hook("java/io/UnixFileSystem", "getFileForSysCalls(", Kind.ARGUMENT, "Folders.real"),
+        new Hook("java/io/UnixFileSystem", "createFileExclusively(", Kind.ARGUMENT, "Folders.real"),
+        new Hook("java/io/FileInputStream", "open(", Kind.ARGUMENT, "Folders.real"),
+        new Hook("java/io/FileOutputStream", "open(", Kind.ARGUMENT, "Folders.real"),
+        new Hook("java/io/RandomAccessFile", "open(", Kind.ARGUMENT, "Folders.real"),
+        // Errors of the real machine
+        new Hook("java/io/IOException", "<init>(Ljava/lang/String;)", Kind.AFTER, "Machine.thrown"),
+        new Hook("java/io/FileNotFoundException", "<init>(Ljava/lang/String;Ljava/lang/String;)", Kind.AFTER, "Machine.thrown"),
+        new Hook("java/lang/OutOfMemoryError", "<init>(Ljava/lang/String;)", Kind.AFTER, "Machine.thrown"),
+        new Hook("java/lang/InternalError", "<init>(Ljava/lang/String;)", Kind.AFTER, "Machine.thrown"),
+        new Hook("sun/nio/fs/UnixException", "translateToIOException(", Kind.BEFORE, "Machine.translated"),
+        new Hook("java/io/File", "normalizedList(", Kind.OUTCOME, "Machine.listed"),
+        new Hook("java/io/File", "mkdir(", Kind.OUTCOME, "Machine.madeFolder"),
         // Files
         new Hook("java/io/File", "normalizedList(", Kind.RESULT, "Disks.sorted"),
         new Hook("java/nio/file/Files", "newDirectoryStream(", Kind.RESULT, "Disks.sorted"),
@@ -71,6 +91,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("sun/nio/ch/FileChannelImpl", "force(", Kind.IF_SIMULATED, "Disks.force"),
         new Hook("sun/nio/ch/FileChannelImpl", "open(", Kind.RESULT, "Disks.opened"),
         new Hook("java/io/FileOutputStream", "<init>(Ljava/io/File;Z)", Kind.AFTER, "Disks.opened"),
+        new Hook("java/io/FileInputStream", "<init>(Ljava/io/File;)", Kind.AFTER, "Disks.opened"),
+        new Hook("java/io/RandomAccessFile", "<init>(Ljava/io/File;Ljava/lang/String;)", Kind.AFTER, "Disks.opened"),
         new Hook("java/io/FileOutputStream", "write(I)", Kind.AFTER, "Disks.wrote"),
         new Hook("java/io/FileOutputStream", "write([B", Kind.AFTER, "Disks.wrote"),
         new Hook("sun/nio/ch/FileChannelImpl", "write(Ljava/nio/ByteBuffer;)", Kind.BEFORE, "Disks.beginWrite"),
@@ -106,6 +128,11 @@ record Hook(String owner, String method, Kind kind, String target) {
         "java/lang/VirtualThread.TIMED_WAIT",
         "java/lang/VirtualThread.onWaitingList",
         "java/lang/VirtualThread.next",
+        "java/lang/VirtualThread.cont",
+        "java/lang/VirtualThread.scheduler",
+        "java/lang/VirtualThread.timeoutTask",
+        "jdk/internal/vm/Continuation.tail",
+        "jdk/internal/vm/Continuation.target",
         "java/lang/VirtualThread.unblock",
         "java/lang/VirtualThread.takeVirtualThreadListToUnblock",
         "java/util/SplittableRandom.seed",

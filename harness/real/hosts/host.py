@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.java.programs import JVM_LOCALE
 from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.harness.real.hosts.preload import PreloadFaults
 from fencepost.harness.real.hosts.server_host import ServerError, ServerHost
@@ -49,7 +50,7 @@ class Host(ServerHost):
         self.disk.save_initial_files()
         self.disk.mark_synced()
         self.preload.forget_synced()
-        variables = {**os.environ, **self.preload.environment(), **(environment or {})}
+        variables = {**os.environ, **JVM_LOCALE, **self.preload.environment(), **(environment or {})}
         with self.log.open("ab") as log, self._endpoint.entered():
             self._process = subprocess.Popen(
                 [*self._kill_with_parent(), *command],

@@ -2,7 +2,9 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from pathlib import Path
 
+from fencepost.harness.java.exceptions import first_exception
 from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.histories.errors import FencepostError
 
@@ -63,9 +65,12 @@ class ServerHost(ABC):
     def log_text(self) -> str:
         """Return the output of all its processes."""
 
-    def log_tail(self) -> str:
-        """Return the last lines of the log."""
-        return "\n".join(self.log_text().splitlines()[-_LAST_LINES:])
+    def path_of(self, file: Path) -> str:
+        """Return the path by which its process knows a file on its disk.
+
+        It lacks the user's folders, because Kafka splits `log.dirs` at each comma.
+        """
+        return f"./{file.relative_to(self.disk.folder)}"
 
 
 class ServerError(FencepostError):
@@ -73,8 +78,10 @@ class ServerError(FencepostError):
 
     def __init__(self, message: str, host: ServerHost) -> None:
         super().__init__(message)
-        self._log_tail = host.log_tail()
+        log = host.log_text()
+        self._exception = first_exception(log)
+        self._log_tail = log.splitlines()[-_LAST_LINES:]
 
     def lines(self) -> list[str]:
-        """Return the message and the end of the server's log."""
-        return [f"{self}; its log ends with:", *self._log_tail.splitlines()]
+        """Return the message with the server's first exception, or else with the end of its log."""
+        return [f"{self}: {self._exception}"] if self._exception else [f"{self}; its log ends with:", *self._log_tail]

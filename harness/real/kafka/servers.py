@@ -4,9 +4,11 @@ import re
 import shutil
 import uuid
 from base64 import urlsafe_b64encode
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 
+from fencepost.harness.java.exceptions import first_exception
+from fencepost.harness.java.properties import write_properties
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.run.cluster import RealCluster
@@ -180,21 +182,27 @@ def log_directory(host: ServerHost) -> Path:
 
 def write_server_properties(host: ServerHost, properties: Mapping[str, str]) -> None:
     """Write a node's settings, with its log directory."""
-    write_properties(host.disk.folder / SERVER_PROPERTIES, {**properties, "log.dirs": str(log_directory(host))})
+    data = host.path_of(log_directory(host))
+    write_properties(host.disk.folder / SERVER_PROPERTIES, {**properties, "log.dirs": data})
 
 
-def format_command(storage: Path, properties: Mapping[str, str], features: Mapping[str, int]) -> list[str]:
-    """Return the main class and the arguments that format a new log directory. The settings are written beside it."""
+def format_command(
+    storage: Path, properties: Mapping[str, str], features: Mapping[str, int], path_of: Callable[[Path], str]
+) -> list[str]:
+    """Return the main class and the arguments that format a new log directory. The settings are written beside it.
+
+    path_of: returns the path by which that process knows a file.
+    """
     file = storage.with_name("format.properties")
-    write_properties(file, {**properties, "log.dirs": str(storage)})
+    write_properties(file, {**properties, "log.dirs": path_of(storage)})
     levels = [f"--feature={name}={level}" for name, level in features.items()]
-    return ["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(file), *levels]
+    return ["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", path_of(file), *levels]
 
 
 def refused_settings(output: str) -> InputError:
     """Return the error for a failed `format_command`."""
-    lines = [line for line in output.splitlines() if line.strip()]
-    return InputError(f"Kafka refuses these settings: {lines[-1] if lines else 'it does not say why'}")
+    lines = [line for line in output.splitlines() if line.strip()] or ["it does not say why"]
+    return InputError(f"Kafka refuses these settings: {first_exception(output) or lines[-1]}")
 
 
 def copy_storage(storage: Path, host: ServerHost) -> None:
@@ -217,11 +225,3 @@ def directory_id(node: int) -> uuid.UUID:
 def in_base64(identifier: uuid.UUID) -> str:
     """Return an id as Kafka's files and tools write it."""
     return urlsafe_b64encode(identifier.bytes).decode().rstrip("=")
-
-
-def write_properties(file: Path, properties: Mapping[str, str]) -> None:
-    """Write a Java properties file."""
-    file.write_text(
-        "".join(f"{name}={value.replace(chr(92), chr(92) * 2)}\n" for name, value in properties.items()),
-        encoding="utf-8",
-    )

@@ -1,5 +1,6 @@
 """The time of a run on real servers, which is real or virtual."""
 
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any
@@ -11,11 +12,13 @@ class RunClock(ABC):
     callbacks: how many have started.
     stopped: whether `stop` was called.
     failure: the exception of the first callback that failed. No callback runs after it.
+    interrupted: once it is set, `sleep` returns within seconds even if a server keeps the clock from moving.
     """
 
     callbacks = 0
     stopped = False
     failure: BaseException | None = None
+    interrupted: threading.Event | None = None
 
     @abstractmethod
     def begin(self) -> None:

@@ -111,6 +111,7 @@ def execute(
     """
     phases = _Phases(cluster, clients, spec, recovery_us, watch, interrupted)
     phases.schedule_faults()
+    cluster.clock.interrupted = interrupted
     cluster.clock.begin()
     try:
         cluster.begin_observing()

@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from fencepost.harness.java.properties import write_properties
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.run.cluster import RealCluster
 
@@ -52,11 +53,9 @@ def write_files(hosts: Sequence[ServerHost], defaults: Mapping[str, str], own: M
     servers = {f"server.{host.node_id}": f"{host.address}:2888:3888" for host in hosts}
     for host in hosts:
         folder = host.disk.folder
-        settings = {**defaults, **kept, **_REQUIRED, **servers, "dataDir": folder, "clientPortAddress": host.address}
+        place = {"dataDir": host.path_of(folder), "clientPortAddress": host.address}
         (folder / "myid").write_text(f"{host.node_id}\n", encoding="ascii")
-        (folder / CONFIGURATION_FILE).write_text(
-            "".join(f"{name}={value}\n" for name, value in settings.items()), encoding="utf-8"
-        )
+        write_properties(folder / CONFIGURATION_FILE, {**defaults, **kept, **_REQUIRED, **servers, **place})
 
 
 def status_in(answer: str) -> ServerStatus | None:

@@ -226,20 +226,20 @@ def test_the_digest_covers_the_times_of_all_that_is_sent(shared_jvm: VirtualJvm)
 # --- disks ------------------------------------------------------------------------------------------------------------
 
 
-def disk(jvm: VirtualJvm) -> Path:
+def disk(jvm: VirtualJvm) -> str:
     (jvm.folder / "1").mkdir()
-    return jvm.folder / "1"
+    return jvm.path_of(jvm.folder / "1")
 
 
 def test_a_slow_disk_delays_each_sync(jvm: VirtualJvm) -> None:
     jvm.slow_disk(1, 2 * SECOND_US)
-    jvm.start(1, "Programs", "syncs", str(disk(jvm)))
+    jvm.start(1, "Programs", "syncs", disk(jvm))
     assert until(jvm, 10) == [(2, "forced"), (4, "synced"), (4, 0)]
 
 
 def test_a_stalled_disk_ends_no_sync(jvm: VirtualJvm) -> None:
     jvm.stall_disk(1, 1)
-    jvm.start(1, "Programs", "syncs", str(disk(jvm)))
+    jvm.start(1, "Programs", "syncs", disk(jvm))
     assert until(jvm, 10) == []
     jvm.stall_disk(1, -1)
     assert until(jvm, 20) == [(10, "forced"), (10, "synced"), (10, 0)]
@@ -247,28 +247,27 @@ def test_a_stalled_disk_ends_no_sync(jvm: VirtualJvm) -> None:
 
 def test_the_jvm_stops_where_a_sync_begins_and_ends(jvm: VirtualJvm) -> None:
     jvm.stop_at_syncs(True)
-    jvm.start(1, "Programs", "syncs", str(disk(jvm)))
+    jvm.start(1, "Programs", "syncs", disk(jvm))
     assert jvm.run_until(SECOND_US) == [Syncing(jvm.now_us, 1, False, "a")]
     assert jvm.run_until(SECOND_US)[0] == Syncing(jvm.now_us, 1, True, "a")
     assert 1_000 < jvm.now_us < 10_000
 
 
 def test_reading_takes_time(jvm: VirtualJvm) -> None:
-    jvm.start(1, "Programs", "reads", str(disk(jvm)))
+    jvm.start(1, "Programs", "reads", disk(jvm))
     assert until(jvm, 1) == [(0.5, "read"), (0.5, 0)]
 
 
 def test_a_thread_that_only_reads_is_slowed_down_after_two_seconds(jvm: VirtualJvm) -> None:
-    jvm.start(1, "Programs", "reads-long", str(disk(jvm)))
+    jvm.start(1, "Programs", "reads-long", disk(jvm))
     (ended_s, text), _ = until(jvm, 20)
     assert (text, 11 < ended_s < 13) == ("read", True)
 
 
 def test_a_failed_folder_interrupts_a_read(jvm: VirtualJvm) -> None:
-    folder = disk(jvm)
-    jvm.start(1, "Programs", "reads", str(folder))
+    jvm.start(1, "Programs", "reads", disk(jvm))
     until(jvm, 0.25)
-    jvm.fail_folder(1, folder, True)
+    jvm.fail_folder(1, jvm.folder / "1", True)
     assert until(jvm, 1) == [(0.2, "Input/output error"), (0.2, 0)]
 
 
@@ -279,8 +278,8 @@ def test_the_seed_decides_whether_threads_stall_at_locks(shared_jvm: VirtualJvm)
 
 def written(jvm: VirtualJvm) -> list[Message]:
     folder = disk(jvm)
-    (folder / "given").write_text("by the driver")
-    jvm.start(1, "Programs", "writes", str(folder))
+    (jvm.folder / "1" / "given").write_text("by the driver")
+    jvm.start(1, "Programs", "writes", folder)
     return jvm.run_until(SECOND_US)
 
 
@@ -320,7 +319,7 @@ def test_the_driver_learns_what_happens_to_watched_files(jvm: VirtualJvm) -> Non
 
 
 def test_a_kill_releases_the_locks_of_files(jvm: VirtualJvm) -> None:
-    file = str(disk(jvm) / "lock")
+    file = f"{disk(jvm)}/lock"
     for time_s in (1, 2):
         jvm.start(1, "Programs", "locks", file)
         assert until(jvm, time_s) == [(time_s - 1, "true")]
@@ -348,15 +347,7 @@ def test_what_would_escape_ends_the_run_and_is_named(program: str, tried: str | 
         jvm.begin(1)
         jvm.start(1, "Programs", program)
         jvm.run_until(SECOND_US)
-        assert jvm.escape == (tried and f"thread main of node 1 tried to {tried}")
-
-
-def test_a_step_that_never_ends_is_named() -> None:
-    with new_jvm("-Dfencepost.longestStepS=2") as jvm:
-        jvm.begin(1)
-        jvm.start(1, "Programs", "never-blocks")
-        jvm.run_until(SECOND_US)
-        assert jvm.escape == "the JVM exited with code 1: thread main of node 1 has run for 2 s without blocking"
+        assert jvm.escape == (tried and f"the run left virtual time: thread main of node 1 tried to {tried}")
 
 
 def test_the_jvm_and_its_folder_end_with_a_killed_driver(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ A host is a node's folder and address on this machine, and the sandbox holds all
 the servers' files and gives their commands. The base class starts the processes and injects the faults.
 """
 
+import os
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -13,6 +14,7 @@ from typing import ClassVar
 
 from fencepost.harness.java.class_paths import jar_of
 from fencepost.harness.java.distributions import java_command
+from fencepost.harness.java.programs import JVM_LOCALE
 from fencepost.harness.real.hosts.host import START_S, await_all
 from fencepost.harness.real.hosts.sandbox import Sandbox
 from fencepost.harness.real.kafka.clients.transactions_workload import UNREPLICATED_TOPIC
@@ -187,10 +189,12 @@ class KafkaCluster(PolledCluster):
         """Format one log directory and return it. All nodes get a copy, because starting Java for each is slow."""
         folder = self.sandbox.work / "storage"
         identity, options = self.formatting()
-        arguments = format_command(folder, self.settings | identity, self._features)
+        arguments = format_command(folder, self.settings | identity, self._features, lambda file: file.name)
         command = java_command(self._class_path, *arguments, *options)
         try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
+            done = subprocess.run(
+                command, cwd=folder.parent, env=os.environ | JVM_LOCALE, capture_output=True, text=True, timeout=START_S
+            )
         except subprocess.TimeoutExpired:
             raise FencepostError(f"Kafka has not formatted its storage after {START_S} s") from None
         if done.returncode:

@@ -289,7 +289,7 @@ with Sandbox() as sandbox:
         print(asked(client, host))
         print(host.resume(), host.resume(), host.is_running)
         host.kill()
-        print(host.is_running, host.log_tail())
+        print(host.is_running, host.log_text().strip())
 """,
         tmp_path,
     ).split() == [*_PAUSED, "serves", *_PAUSED, "serves", "serves"]
