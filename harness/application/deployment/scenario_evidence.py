@@ -4,7 +4,14 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppFetchOffsets, AppRequest, GroupGeneration, Injected
+from fencepost.histories.vocabulary import (
+    OWN_CLIENT_ID,
+    AppFetch,
+    AppFetchOffsets,
+    AppRequest,
+    GroupGeneration,
+    Injected,
+)
 
 
 def has_rebalanced(events: Sequence[Event]) -> bool:
@@ -15,6 +22,21 @@ def has_rebalanced(events: Sequence[Event]) -> bool:
     instances = [event.instance for event in answers if event.client_id != OWN_CLIENT_ID]
     # The late instance has the highest number, so this is an answer to an earlier instance after one to it.
     return any(earlier > other for earlier, other in pairwise(instances))
+
+
+def has_returned_a_partition(events: Sequence[Event]) -> bool:
+    """Whether another instance has fetched from a partition that the late instance had read before it was killed."""
+    kills = [event.index for event in events if isinstance(event, Injected) and event.f == "kill" and not event.error]
+    fetches = [
+        event
+        for event in events
+        if isinstance(event, AppFetch) and event.type == OK and event.batches and event.client_id != OWN_CLIENT_ID
+    ]
+    if not kills or not fetches:
+        return False
+    late = max(fetch.instance for fetch in fetches)
+    taken = {fetch.key for fetch in fetches if fetch.instance == late and fetch.index < kills[-1]}
+    return any(fetch.key in taken and fetch.instance != late and fetch.index > kills[-1] for fetch in fetches)
 
 
 def has_passed_a_consumer(events: Sequence[Event]) -> bool:

@@ -1,7 +1,7 @@
 """The built-in scenarios: named lists of faults, such as `lost-ack`, for testing a user's Kafka application.
 
-A scenario is timed by a point. Its first fault begins there (`at_point`). Only in `rebalance` does that fault begin at
-once, and end there (`until`). The main points are:
+A scenario is timed by a point. Its first fault begins there (`at_point`). Only in `rebalance` and `scale-in` does
+that fault begin at once, and end there (`until`). The main points are:
 
 - `producing`: a leader appends a batch. `acknowledged`: it has sent the acknowledgement, which has not arrived yet.
 - `sending:Produce`: a write is about to leave the application.
@@ -20,7 +20,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.deployment.scenario_evidence import has_passed_a_consumer, has_rebalanced
+from fencepost.harness.application.deployment.scenario_evidence import (
+    has_passed_a_consumer,
+    has_rebalanced,
+    has_returned_a_partition,
+)
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.text.durations import read_duration
@@ -36,6 +40,7 @@ _LONGEST, _LONGEST_US = "3m", 180_000_000
 _USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
 #: One for each place in a record's work, and as many for other calls, such as a login or the COMMIT of a batch.
 _KINDS_OF_CALL = 2 * MOST_PLACES
+_MEMBER_EXPIRED = "observed:group-member-expired"
 
 
 class ScenarioAim(NamedTuple):
@@ -124,6 +129,7 @@ class Scenario(NamedTuple):
     outlasts_timeouts: its faults last longer than the clients' timeouts, so it needs `RunLayout.timeout_us`.
     needs_spare_broker: all partitions must work without one of the brokers.
     deletes_input: it deletes input records that the application has not committed yet.
+    shares_input: two instances must get input, which one partition or a short backlog does not ensure.
     hits_dependency: it disturbs calls to a dependency. If there is none, a run of `all` scenarios leaves it out.
     """
 
@@ -139,6 +145,7 @@ class Scenario(NamedTuple):
     outlasts_timeouts: bool = False
     needs_spare_broker: bool = False
     deletes_input: bool = False
+    shares_input: bool = False
     hits_dependency: bool = False
 
     @property
@@ -146,6 +153,8 @@ class Scenario(NamedTuple):
         """Why the scenario may not happen even though the application sends the required requests, or None."""
         if self.deletes_input:
             return "its consumers have no backlog"
+        if self.shares_input:
+            return "the second instance commits nothing while input remains"
         return "it ends before the scenario does" if self.takes_time else None
 
     @property
@@ -289,9 +298,22 @@ def _retention(layout: RunLayout) -> Faults:
     ]
 
 
-def _late_instance(layout: RunLayout) -> Faults:
+def _late_instance(layout: RunLayout, delay: str = "0s") -> Faults:
     """Keep the last instance down from the start, until another one has fetched records."""
-    return [Fault("kill", _LONGEST_US, at_us=0, target=f"node {layout.hosts[-1]}", until=_at("fetched"))]
+    return [Fault("kill", _LONGEST_US, at_us=0, target=f"node {layout.hosts[-1]}", until=_at("fetched", delay))]
+
+
+def _scale_in(layout: RunLayout) -> Faults:
+    """Move partitions from an instance that has worked on them to a late one, and back (KAFKA-14172).
+
+    The late instance dies only after a commit, so that what the first one remembers of them is outdated.
+    """
+    working = replace(_at(layout.aim.narrowed("committed"), "1s"), peers=(layout.hosts[-1],))
+    replaced = Trigger(_MEMBER_EXPIRED, delay_us=read_duration("10s"))
+    return [
+        *_late_instance(layout, "2s"),
+        _fault("kill", working, f"node {layout.hosts[-1]}", _LONGEST, until=replaced),
+    ]
 
 
 def _pause(when: Trigger, until: str, delay: str) -> Faults:
@@ -367,6 +389,16 @@ SCENARIOS = {
         has_rebalanced,
         requires=GROUPS,
     ),
+    "scale-in": Scenario(
+        "A second instance joins late, commits, and dies. Its partitions return to their former owner.",
+        f"commit offsets of one group on both instances, with a session timeout below {_LONGEST}",
+        _scale_in,
+        2,
+        has_returned_a_partition,
+        requires=GROUPS,
+        kills=True,
+        shares_input=True,
+    ),
     "crash-before-send": Scenario(
         "Writes are held back for 6 s, in which a service may answer or commit. Then it is killed, and restarted.",
         "produce, and run for 6 s after that",
@@ -392,7 +424,7 @@ SCENARIOS = {
     "zombie": Scenario(
         "An instance is paused with records in hand until its session has expired. Another takes over.",
         f"consume in a group, with a session timeout below {_LONGEST}",
-        lambda layout: _pause(_at("fetched", delay="50ms"), "observed:group-member-expired", "3s"),
+        lambda layout: _pause(_at("fetched", delay="50ms"), _MEMBER_EXPIRED, "3s"),
         2,
         requires=GROUPS,
     ),

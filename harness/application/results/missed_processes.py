@@ -158,7 +158,7 @@ def _is_meant(event: Injected, miss: Miss, scenario: str | None, run_record: Liv
     """
     if scenario is None or miss is not Miss.NO_PROCESS:
         return False
-    if SCENARIOS[scenario].kills:
+    if SCENARIOS[scenario].kills and event.point is not None:
         return run_record.processes.signalled is None
     return has_trait(event.f, Trait.KILLS_PROCESS)
 

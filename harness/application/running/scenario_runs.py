@@ -213,7 +213,7 @@ class ScenarioSubject(ApplicationSubject):
             if schedule.is_optional and case.profile.has_only_missed:
                 scenario = SCENARIOS[schedule.name]
                 why = why_not_applicable(schedule.name, self.plan, self._apis(outcomes))
-                may_not_apply = scenario.deletes_input or case.profile.has_finished
+                may_not_apply = scenario.deletes_input or scenario.shares_input or case.profile.has_finished
                 case.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
                 case.is_missed = why is None
             cases.append(case)

@@ -334,7 +334,7 @@ def test_scenarios_that_cannot_apply_count_only_if_they_are_named(fencepost: Com
     passed = [run["schedule"] for run in data["runs"] if run["verdict"] != "not-applicable"]
     assert (code, passed[:4]) == (0, ["lost-ack", "unreplicated-tail", "leader-crash", "crash-before-send"])
     assert passed[4:] == ["crash-before-commit", "deploy", "outage", "broker-stays-down"]
-    assert 'skipped="7"' in Path("junit.xml").read_text()
+    assert 'skipped="8"' in Path("junit.xml").read_text()
     assert executed(fencepost, "send('1')", "--schedule", "lost-ack,transaction-timeout")[0] == 2
 
 
