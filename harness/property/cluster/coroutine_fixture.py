@@ -90,7 +90,8 @@ class _TestCluster(VirtualCluster):
                 words = f"the coroutine was stopped before its assertion at {ending.unreached}; assert after `run`"
                 self.diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, words))
             elif ending.waiting is not None:
-                self.diagnostics.add_notes(f"a task was stopped before its assertion at {ending.waiting}; await it")
+                words = f"a task was stopped before its assertion at {ending.waiting}; await or cancel it"
+                self.diagnostics.add_gaps(Gap(GapKind.NOT_CHECKED, words))
         if not self.diagnostics.failures:
             unread, notes = unread_topics(self.server.execution.recorder.events)
             self.diagnostics.add_gaps(*[Gap(GapKind.NOTHING_RECEIVED, words) for words in unread])

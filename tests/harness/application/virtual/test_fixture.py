@@ -117,7 +117,8 @@ def test_a_failure_that_the_coroutine_does_not_raise_fails_the_test(virtual_clus
         virtual_cluster.run(application)
 
 
-def test_failures_that_are_handled_pass_and_a_task_that_still_waits_is_noted(virtual_cluster) -> None:
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_handled_failures_pass_but_not_a_task_that_waits_before_an_assertion(virtual_cluster, is_cancelled) -> None:
     async def check_later() -> None:
         await asyncio.sleep(600)
         assert not os.environ
@@ -131,10 +132,14 @@ def test_failures_that_are_handled_pass_and_a_task_that_still_waits_is_noted(vir
         await asyncio.gather(*KEPT, return_exceptions=True)
         KEPT.append(asyncio.create_task(check_later()))
         await asyncio.sleep(0)
+        if is_cancelled:
+            KEPT[-1].cancel()
+            await asyncio.sleep(0)
 
-    with pytest.warns(FencepostWarning):
-        (note,) = virtual_cluster.run(application).result.data["application"]["notes"]
-    assert f"stopped before its assertion at test_fixture.py:{check_later.__code__.co_firstlineno + 2};" in note
+    place = f"test_fixture.py:{check_later.__code__.co_firstlineno + 2}"
+    unknown = pytest.raises(AssertionError, match=f"(?s)UNKNOWN.*a task was stopped before its assertion at {place};")
+    with contextlib.nullcontext() if is_cancelled else unknown:
+        virtual_cluster.run(application)
 
 
 @pytest.mark.soak
