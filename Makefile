@@ -10,6 +10,9 @@ SOAK_EXAMPLES ?= 300
 PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rfEs
 # The tests that `make test` has skipped, perhaps for want of a program. `make test-slow` tries them again.
 SKIPPED := $(VENV)/skipped-tests.txt
+SLOW_PYTEST = $(PARALLEL_PYTEST) -m slow --with-skipped=$(SKIPPED) --folder-times --durations 10
+# The tests of whole Kafka. Root's privileges and limits would hide what fails for other users.
+WHOLE_KAFKA = $(shell grep -rl --include='test_*.py' 'needs("jdk25"' tests)
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
@@ -49,7 +52,8 @@ test: $(VENV)/.installed-dev
 	$(PARALLEL_PYTEST) -m "not slow" --write-skipped=$(SKIPPED) --durations 10
 
 test-slow: lint site
-	$(PARALLEL_PYTEST) -m slow --with-skipped=$(SKIPPED) --folder-times --durations 10
+	$(SLOW_PYTEST) $(addprefix --ignore=,$(WHOLE_KAFKA))
+	$(BIN)/python tests/support/ordinary_user.py $(SLOW_PYTEST) $(WHOLE_KAFKA)
 
 slow-list: $(VENV)/.installed-dev
 	$(PARALLEL_PYTEST) -m "not slow" --extend-slow-list

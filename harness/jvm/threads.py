@@ -5,6 +5,7 @@ from enum import Enum
 from typing import NamedTuple, Self
 
 _OF_LANGUAGE = ("java.", "sun.", "scala.")
+_SHOWN_FRAMES = 20
 
 
 class Activity(Enum):
@@ -41,7 +42,7 @@ class JavaThread(NamedTuple):
         return cls(int(host), name, Activity[activity], int(since_us), frames)
 
     @property
-    def own_frames(self) -> list[str]:
-        """The frames of the program, without their packages."""
-        places = (frame.partition("(") for frame in self.frames if not frame.startswith(_OF_LANGUAGE))
-        return [f"{'.'.join(method.split('.')[-2:])}:{line.rpartition(':')[2][:-1]}" for method, _, line in places]
+    def place(self) -> str:
+        """The innermost frames of the program, such as "Kafka.start:12 < Kafka.main:97"."""
+        own = [frame.partition("(") for frame in self.frames if not frame.startswith(_OF_LANGUAGE)][:_SHOWN_FRAMES]
+        return " < ".join(f"{'.'.join(method.split('.')[-2:])}:{line.split(':')[-1][:-1]}" for method, _, line in own)

@@ -64,8 +64,7 @@ _FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 #: The exit code of -XX:+ExitOnOutOfMemoryError.
 _OUT_OF_MEMORY = 3
 #: After an interruption, the JVM gets SIGTERM once it has been silent for one such wait, and SIGKILL after the last.
-_WAIT_S, _WAITS_FOR_END = 0.5, 6
-_SHOWN_FRAMES = 16
+_WAIT_S, _WAITS_FOR_END = 1, 3
 
 
 class Said(NamedTuple):
@@ -165,6 +164,7 @@ class VirtualJvm:
         self.most_heap_mb = most_heap_mb
         self.is_interrupted: Callable[[], bool] = lambda: False
         self._threads: list[JavaThread] = []
+        self._are_threads_current = False
         self.folder = self._root / "hosts"
         self.now_us = self.heap_mb = 0
         self.digest = ""
@@ -225,7 +225,15 @@ class VirtualJvm:
             self._process.stdin.write("".join(self._commands).encode())
             self._process.stdin.flush()
         self._commands.clear()
+        try:
+            return self._read_messages()
+        except KeyboardInterrupt:
+            self.escape = "it was interrupted"  # so that no cleanup waits for a JVM that is still busy
+            raise
+
+    def _read_messages(self) -> list[Message]:
         messages: list[Message] = []
+        threads: list[JavaThread] = []
         for line in self._answer():
             match line.split("\t"):
                 case "said", at_us, host, text:
@@ -238,7 +246,8 @@ class VirtualJvm:
                 case "exited", at_us, host, code:
                     messages.append(Exited(int(at_us), int(host), int(code)))
                 case "thread", *fields:
-                    self._threads.append(JavaThread.of(*fields))
+                    threads.append(JavaThread.of(*fields))
+                    self._threads = threads
                 case "escaped", why:
                     self.escape = why + self._stack_of_runaway()
                 case "machine-failed", error:
@@ -267,7 +276,7 @@ class VirtualJvm:
 
     def _stack_of_runaway(self) -> str:
         thread = next((one for one in self._threads if one.activity is Activity.RUNS_AWAY), None)
-        return "" if thread is None else f", at {' < '.join(thread.own_frames[:_SHOWN_FRAMES])}"
+        return "" if thread is None else f", at {thread.place}"
 
     def _last_words(self) -> str:
         if (code := self._process.wait()) == _OUT_OF_MEMORY:
@@ -309,15 +318,17 @@ class VirtualJvm:
         assert line.count("\t") == len(words) - 1, line
         assert "\n" not in line, line
         self._commands.append(f"{line}\n")
+        self._are_threads_current = False
 
     # --- observation, which changes no run ----------------------------------------------------------------------------
 
     def threads(self) -> list[JavaThread]:
         """Return the threads of all processes. After an escape, they are those of that moment, if any are known."""
-        if self.escape is None:
+        if self.escape is None and not self._are_threads_current:
             self._threads = []
             self._send("list-threads")
             self.run_until(-1)
+            self._are_threads_current = True
         return self._threads
 
     def watch_files(self, pattern: str) -> None:

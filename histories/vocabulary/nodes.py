@@ -198,6 +198,21 @@ class BrokerPolled(Observation, f="broker-polled", section=Section.REAL_CLUSTERS
     """
 
 
+class ServerExamined(Observation, f="server-examined", section=Section.REAL_CLUSTERS):
+    """At the end of recovery, Fencepost has examined a running server in virtual time.
+
+    `unanswered` has the requests that it has not served. `thread` has not moved on since `since_us`, and `place` has
+    its innermost frames. It is `stuck_in` a `loop` whose variables repeat, one `event` of a queue, or the wait for a
+    `lock` or for another thread's `result`.
+    """
+
+    unanswered: Sequence[str]
+    thread: str | None = None
+    stuck_in: Literal["loop", "event", "result", "lock"] | None = None
+    since_us: int | None = None
+    place: str = ""
+
+
 class UpgradePhase(Declared, f="upgrade-phase", section=Section.REAL_CLUSTERS):
     """A phase of an upgrade began. In `protocol`, ZooKeeper-mode brokers restart with the new protocol version."""
 

@@ -7,12 +7,17 @@ period lasts `quiet_us`.
 *ServerEventuallyReturns.* Example: broker 3 is stopped for an upgrade, and dies while it starts. The other two serve
 all clients.
 
+*ServerEventuallyReturns.* In virtual time, each server is examined at the end (`ServerExamined`). A controller must
+answer through its event queue and its Raft client, even as a standby, and a ZooKeeper server must serve. No thread may
+stay at one lock, in one event of its queue, or in a loop whose variables repeat. One that stays in a wait for another
+thread's result makes the verdict UNKNOWN, because it may be meant to.
+
 *ServerEventuallyReturns*, *IsrEventuallyConverges.* The run waits for the whole recovery period. If it ends sooner
 while a server is missing, the verdict is UNKNOWN. In real time, the polls cover only Kafka's internal topics and those
 that the workload starts with.
 """
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -31,11 +36,17 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
 RETURNS = timed_rule(
-    "ServerEventuallyReturns", "After the faults, every server runs, and every broker answers.", layer=Layer.METADATA
+    "ServerEventuallyReturns", "After the faults, every server runs and answers.", layer=Layer.METADATA
 )
 
 #: A healthy broker on a busy machine can miss the polls of this long.
 _MISSED_POLLS_US = 5_000_000
+_STUCK = {
+    "loop": "repeated a loop without progress",
+    "event": "been blocked in one event of its queue",
+    "result": "waited for another thread",
+    "lock": "waited for a lock",
+}
 
 
 class Absence(NamedTuple):
@@ -64,7 +75,7 @@ class Returns(BaseChecker):
     rules = (RETURNS, ISR)
     due = MappingProxyType({RETURNS: ev.BrokerPolled})
     targets = (HistorySource.REAL_KAFKA,)
-    consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F})  # through the timeline
+    consumes = frozenset({ev.Heal.F, ev.BrokerPolled.F, ev.LeaderSeen.F, ev.ServerExamined.F})  # through the timeline
 
     def finish(self) -> Result:
         timeline = self.state.timeline
@@ -80,10 +91,14 @@ class Returns(BaseChecker):
         self.compared(RETURNS, len(polled) + len(timeline.all(ev.NodeStopped)))
         removed = self.state.metadata.removed
         self.compared(ISR, len(list(_last_states(timeline, removed))))
-        for absence in absences(timeline, heal, polled, removed, _MISSED_POLLS_US):
+        examined = {one.node: one for one in timeline.all(ev.ServerExamined)}
+        found = {absence.node: absence for absence in _hung(examined.values())}
+        found |= {absence.node: absence for absence in absences(timeline, heal, polled, removed, _MISSED_POLLS_US)}
+        self._note_unexamined(examined, {*found, *heal.outside})
+        for absence in found.values():
             words = (
                 f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} server {absence.node} "
-                f"{absence.words}"
+                f"{absence.words}{_thread_words(examined.get(absence.node))}"
             )
             if min(end.time_us, observed_us) < due_us or not self.header.recovery_checked:
                 self.gap(f"{words}. The run does not show whether it recovers by {seconds(due_us)}")
@@ -99,6 +114,36 @@ class Returns(BaseChecker):
                 details=Details(since_us=absence.since_us),
             )
         return super().finish()
+
+    def _note_unexamined(self, examined: Mapping[int, ev.ServerExamined], settled: Container[int]) -> None:
+        header = self.header
+        if ev.ServerExamined.F not in (header.observations or ()) or not header.recovery_checked:
+            return
+        for node in dict.fromkeys((*header.controllers, *header.brokers, *header.zookeepers)):
+            if node in settled:
+                continue
+            if node not in examined:
+                self.gap(f"Server {node} was not examined at the end of recovery")
+            elif examined[node].stuck_in:
+                self.gap(f"Server {node} may hang{_thread_words(examined[node])}")
+
+
+def _hung(examined: Iterable[ev.ServerExamined]) -> Iterator[Absence]:
+    for one in examined:
+        if one.unanswered:
+            yield Absence(RETURNS, one.node, f"did not serve {' or '.join(one.unanswered)}", one, one.since_us)
+        elif one.stuck_in not in (None, "result"):
+            yield Absence(RETURNS, one.node, "was stuck", one, one.since_us)
+
+
+def _thread_words(one: ev.ServerExamined | None) -> str:
+    """Return a sentence about the server's stuck thread, with the full stop before it, or nothing."""
+    if one is None or one.stuck_in is None:
+        return ""
+    return (
+        f". Its thread {one.thread} had {_STUCK[one.stuck_in]} since {seconds(one.since_us or 0)}, at {one.place} "
+        f"(logs/{one.node}.threads)"
+    )
 
 
 def absences(

@@ -9,6 +9,7 @@ from fencepost.checkers.kafka.recovery.committed_state import unrecovered
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.evidence.collector import TAP_HOST, EvidenceCollector
+from fencepost.harness.engines.kafka.hangs import Examination, likeliest_cause, stacks_by_node
 from fencepost.harness.engines.kafka.members import MemberCluster
 from fencepost.harness.engines.kafka.observer import CONTROLLER_READER_HOST, OBSERVER_HOST, VirtualObserver
 from fencepost.harness.engines.kafka.points import Hook, Points, SentMessage
@@ -118,7 +119,10 @@ class VirtualCluster(MemberCluster):
         if failed := exited():
             raise ServerError(f"server {failed[0]} has exited", self.host(failed[0]))
         if late := [node for node in nodes if not is_ready(node)]:
-            raise ServerError(f"server {late[0]} is not ready after {_START_US // 1_000_000} s", self.host(late[0]))
+            stuck = likeliest_cause(one for one in self.clock.jvm.threads() if one.host in nodes)
+            where = stuck and f"; thread {stuck.name} of server {stuck.host} {stuck.activity.value}, at {stuck.place}"
+            words = f"server {late[0]} is not ready after {_START_US // 1_000_000} s{where or ''}"
+            raise ServerError(words, self.host(late[0]))
 
     def command(self, node_id: int) -> Sequence[str]:
         if node_id in self.programs:
@@ -145,6 +149,14 @@ class VirtualCluster(MemberCluster):
         metadata = self.evidence.metadata
         is_out_of_service = any(unrecovered(metadata, events, self.brokers, bool(self.zookeepers)))
         return not is_out_of_service and super()._shows_recovery(events, metadata.removed)
+
+    def examine(self, outside: Sequence[int], wait: Callable[[Callable[[], bool]], bool]) -> None:
+        examination = Examination(self, self.observer, outside)
+        if wait(examination.has_passed):
+            examination.record()
+
+    def keep_stacks(self) -> None:
+        self.stacks = stacks_by_node(self.clock.jvm.threads(), self.clock.origin_us or 0)
 
     def roles(self) -> dict[str, list[int]]:
         if not self.zookeepers:

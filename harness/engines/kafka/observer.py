@@ -1,7 +1,7 @@
 """Records what the Java observer (`java/observer/Observer.java`) reports of the servers."""
 
 import json
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 from fencepost.harness.engines.kafka.programs import ProgramCluster
@@ -14,6 +14,8 @@ from fencepost.nemesis.kinds.kind import servers as servers_of
 OBSERVER_HOST, CONTROLLER_READER_HOST = 65_001, 65_002
 _ANSWER_US = 20_000_000
 _STALE_EPOCH = 0
+#: A controller answers the first in its event queue, and the second in its Raft client, even as a standby.
+CONTROLLER_PROBES = ("ListPartitionReassignments", "DescribeQuorum")
 
 
 class VirtualObserver(ObservedMetadata):
@@ -23,6 +25,7 @@ class VirtualObserver(ObservedMetadata):
     known_brokers: how many brokers that answer had.
     zookeeper_states: `leading`, `following` or `looking`, of each server that has answered its last poll.
     voters: the directory id of each voter, as the quorum's leader has last reported them.
+    probed: each controller with each of `CONTROLLER_PROBES` that it has answered.
     """
 
     def __init__(self, cluster: ProgramCluster) -> None:
@@ -31,6 +34,7 @@ class VirtualObserver(ObservedMetadata):
         self.known_brokers: dict[int, int] = {}
         self.zookeeper_states: dict[int, str] = {}
         self.voters: dict[int, str] = {}
+        self.probed: set[tuple[int, str]] = set()
         self._cluster = cluster
         self._servers = ServerStates(cluster)
         self._controller_epoch = 0
@@ -44,6 +48,11 @@ class VirtualObserver(ObservedMetadata):
     def watch(self, node: int) -> None:
         """Poll a server too that has joined the cluster."""
         self._cluster.clock.jvm.tell(OBSERVER_HOST, self._addresses([node]))
+
+    def probe(self, controllers: Iterable[int]) -> None:
+        """Send each controller the requests of `CONTROLLER_PROBES`, until it has answered them."""
+        addresses = {node: f"{self._cluster.host(node).address}:{CONTROLLER_PORT}" for node in controllers}
+        self._cluster.clock.jvm.tell(OBSERVER_HOST, json.dumps({"probed": addresses}))
 
     def _addresses(self, among: Container[int]) -> str:
         cluster = self._cluster
@@ -82,6 +91,8 @@ class VirtualObserver(ObservedMetadata):
             case "controller":
                 if message["epoch"] > self._controller_epoch:  # a server that lags may still show an earlier one
                     self.controller, self._controller_epoch = node, message["epoch"]
+            case "probed":
+                self.probed.add((node, message["request"]))
             case "failed":
                 cluster.distrust(f"the observer of the servers failed: {message['why']}")
             case kind:

@@ -124,7 +124,7 @@ class VirtualTarget:
             release=virtual.release,
             virtual_time=True,
             expects_failure=virtual.expects_failure,
-            observations=[*_OF_POLLS_AND_CLIENTS, *(evidence.observations or ())],
+            observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
             voters=list(cluster.first_voters),
             properties=dict(virtual.servers),
             topic_config=dict(virtual.topic_config),

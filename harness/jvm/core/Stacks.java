@@ -10,7 +10,9 @@ public final class Stacks {
     /** By the beginning of the name of the class on which a thread is parked. */
     private static final List<String> LOCKS = List.of("locks.ReentrantLock$", "locks.ReentrantReadWriteLock$", "locks.StampedLock");
     private static final List<String> RESULTS = List.of("CompletableFuture$", "FutureTask", "CountDownLatch$", "Semaphore$");
-    private static final List<String> HIDDEN = List.of("fencepost.", "jdk.internal.", "java.lang.VirtualThread", "java.lang.ThreadInternals", "java.lang.invoke.");
+    private static final List<String> HIDDEN = List.of(
+        "fencepost.core.", "fencepost.launcher.", "fencepost.network.", "jdk.internal.", "java.lang.invoke.", "java.lang.System$",
+        "java.lang.ThreadInternals", "java.lang.VirtualThread");
 
     private Stacks() {}
 

@@ -41,6 +41,7 @@ class RealCluster:
     may_grow: faults can add servers. `cannot` then refuses a node that does not exist yet.
     seed_of_faults: that of the faults' random choices, if it is not the run's.
     secrets: the values that are removed from what servers have logged.
+    stacks: those of each node's threads at the end of the run, if they can be seen.
     """
 
     controllers: Sequence[int] = ()
@@ -49,6 +50,7 @@ class RealCluster:
     client_ids: Sequence[int] = ()
     racks: Mapping[int, str] = MappingProxyType({})
     secrets: Sequence[str] = ()
+    stacks: Mapping[int, str] = MappingProxyType({})
     may_grow = False
     seed_of_faults: int | None = None
     protocol_faults = None
@@ -126,6 +128,17 @@ class RealCluster:
         A subclass overrides this if successful client operations are not enough to show that.
         """
         return True
+
+    def examine(self, outside: Sequence[int], wait: Callable[[Callable[[], bool]], bool]) -> None:
+        """Record whether each server still does its work, at the end of recovery.
+
+        outside: the nodes that need not.
+        wait: lets time pass until a condition holds or the recovery period is over. It returns False if the run has
+            ended early instead.
+        """
+
+    def keep_stacks(self) -> None:
+        """Set `stacks`, while all processes still run."""
 
     def read_final_state(self) -> None:
         """Record what can be read only after the run."""

@@ -38,6 +38,8 @@ STOP_S = 60.0
 _LATE_HEAL_US = 600_000_000
 #: Clients keep trying a little longer than the recovery period, so that their last failure lies after its end.
 _BEYOND_RECOVERY_US = 1_000_000
+#: The servers get at least this long to show that they work, even if the clients have used up the recovery period.
+_EXAMINATION_US = 10_000_000
 
 
 @dataclass
@@ -119,6 +121,7 @@ def execute(
         phases.wait_for_heal()
         if phases.is_healed:
             phases.wait_for_recovery()
+        cluster.keep_stacks()
         if interrupted.is_set():
             cluster.give_up(f"it was interrupted at {seconds(cluster.clock.now_us)}")
         elif cluster.doubts:
@@ -188,7 +191,23 @@ class _Phases:
         """Let the clients do their final operations, and wait for them and the cluster, up to the time limit."""
         self._watch.begin("recovering", limit_s=self._recovery_us / 1_000_000)
         self._clients.begin_recovery()
-        self._wait(self._poll_recovery, self._clock.now_us + self._recovery_us + _BEYOND_RECOVERY_US)
+        until_us = self._clock.now_us + self._recovery_us + _BEYOND_RECOVERY_US
+        self._wait(self._poll_recovery, until_us)
+        if self._cluster.recovery_checked and not self._is_cut_short:
+            until_us = max(until_us, self._clock.now_us + _EXAMINATION_US)
+            self._cluster.examine(self._injector.outside(), partial(self._await_examination, until_us))
+
+    def _await_examination(self, until_us: int, has_passed: Callable[[], bool]) -> bool:
+        def poll() -> bool:
+            self._cluster.restart_exited(self._injector.outside())
+            return has_passed()
+
+        self._wait(poll, until_us)
+        return not self._is_cut_short
+
+    @property
+    def _is_cut_short(self) -> bool:
+        return self._interrupted.is_set() or bool(self._cluster.doubts)
 
     def _heal(self) -> None:
         if not self.is_healed:
@@ -215,7 +234,7 @@ class _Phases:
 
     def _wait(self, is_over: Callable[[], bool], until_us: int) -> None:
         clock = self._clock
-        while not (is_over() or self._interrupted.is_set() or self._cluster.doubts) and clock.now_us < until_us:
+        while not (is_over() or self._is_cut_short) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
             is_injecting = clock.now_us < self._duration_us and not self.is_healed
@@ -296,13 +315,18 @@ def doubted(result: RealRunResult, why: str) -> RealRunResult:
     return finish(make, header, result.events, results=result.results)
 
 
-def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]) -> None:
-    """Copy the servers' logs into the stored run, without the secrets. Raises StoreError."""
+def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str], with_stacks: bool = False) -> None:
+    """Copy the servers' logs into the stored run, without the secrets. Raises StoreError.
+
+    with_stacks: the stacks of their threads are stored too, as for each run that is not VALID.
+    """
     folder = run_directory / "logs"
     try:
         folder.mkdir(exist_ok=True)
         for node_id, host in cluster.hosts.items():
             if text := redacted(host.log_text(), secrets):
                 (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
+        for node_id, text in cluster.stacks.items() if with_stacks else ():
+            (folder / f"{node_id}.threads").write_text(redacted(text, secrets), encoding="utf-8")
     except OSError as error:
         raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None

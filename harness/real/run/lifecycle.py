@@ -341,7 +341,7 @@ def _stored(
             directory = str(store_run(result, store, name=name))
             replay = result.spec.replay_command + ("" if result.spec.is_reproduction else f" {shlex.quote(directory)}")
             replay += report.kafka_code.options if report.kafka_code else ""
-            store_logs(cluster, Path(directory), target.secrets)
+            store_logs(cluster, Path(directory), target.secrets, with_stacks=result.verdict != VALID)
             unstored = report_failure(result, report)
     except StoreError as error:
         unstored = str(error)

@@ -16,8 +16,8 @@ KEY = "orders-0"
 class Servers(WrittenHistory):
     """Voters 1 to 3 and brokers 11 to 13, which have started."""
 
-    def __init__(self, **header):
-        super().__init__(target="kafka", observations=["broker-polled"], **header)
+    def __init__(self, examined=False, **header):
+        super().__init__(target="kafka", observations=["broker-polled", *["server-examined"] * examined], **header)
         for node in (1, 2, 3, 11, 12, 13):
             self.start(node)
         self.reports([11, 12, 13])
@@ -110,6 +110,32 @@ def test_every_broker_answers_and_rejoins(silent, isr, rule, end_s, outside, ver
     result = history.checked_by(Returns)
     assert result.verdict == verdict
     assert {(one.rule, one.node) for one in result.violations} <= {(rule, 13)}
+
+
+@pytest.mark.parametrize(
+    ("shown", "verdict"),
+    [
+        ({}, "valid"),
+        (None, "unknown"),
+        ({"unanswered": ["DescribeQuorum"]}, "invalid"),
+        *(({"stuck_in": how}, "invalid") for how in ("loop", "event", "lock")),
+        ({"stuck_in": "result"}, "unknown"),
+    ],
+)
+@pytest.mark.parametrize(("end_s", "outside"), [(31, []), (20, []), (31, [3])])
+def test_a_standby_controller_must_still_do_its_work(shown, verdict, end_s, outside):
+    history = Servers(examined=True)
+    history.heals(outside=outside)
+    history.polls(end_s)
+    for node in (1, 2, 11, 12, 13):
+        history.observe("server-examined", node, {"unanswered": []})
+    if shown is not None and not outside:
+        thread = {"thread": "main", "since_us": S, "place": "Server.work:7"} if "stuck_in" in shown else {}
+        history.observe("server-examined", 3, {"unanswered": [], **shown, **thread})
+    result = history.checked_by(Returns)
+    assert result.verdict == ("valid" if outside else "unknown" if (verdict, end_s) == ("invalid", 20) else verdict)
+    for violation in result.violations:
+        assert (violation.node, "at Server.work:7" in violation.message) == (3, "stuck_in" in shown)
 
 
 def test_one_missed_poll_and_a_stale_report_are_no_absence():

@@ -83,10 +83,11 @@ def test_a_programs_own_errors_do_not_end_it(jvm: VirtualJvm, program: str, exce
     assert (said(jvm, program), jvm.escape) == ([exception], None)
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root may write everywhere")
 def test_a_missing_permission_ends_the_run(jvm: VirtualJvm) -> None:
     jvm.begin(1)
     (jvm.folder / "1").mkdir(mode=0o500)
+    if os.access(jvm.folder / "1", os.W_OK):
+        pytest.skip("root may write everywhere")
     jvm.start(1, "Troubles", "writes-much")
     jvm.run_until(SECOND_US)
     assert "Permission denied; check the permissions of" in str(jvm.escape)
@@ -170,7 +171,7 @@ def test_the_threads_say_what_they_wait_for_and_since_when(jvm: VirtualJvm) -> N
         "at-monitor": (Activity.AWAITS_LOCK, 0),
         "idle": (Activity.WAITS, 0),
     }
-    assert jvm.threads()[0].own_frames[0].startswith("Troubles.deadlock:")
+    assert jvm.threads()[0].place.startswith("Troubles.deadlock:")
 
 
 @pytest.mark.parametrize("program", ["takes-a-lock", "yields", "reads-one-place"])
@@ -178,7 +179,7 @@ def test_time_passes_beside_a_loop_without_progress(jvm: VirtualJvm, program: st
     assert (said(jvm, program, until_s=600), jvm.escape) == ([], None)
     (thread,) = jvm.threads()
     assert (thread.activity, thread.since_us < SECOND_US) == (Activity.REPEATS, True)
-    assert any(frame.startswith("Troubles.loop:") for frame in thread.own_frames)
+    assert "Troubles.loop:" in thread.place
 
 
 def test_another_thread_can_end_such_a_loop(jvm: VirtualJvm) -> None:

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.AlterPartitionRequestData;
 import org.apache.kafka.common.message.AlterPartitionResponseData;
@@ -19,6 +20,8 @@ import org.apache.kafka.common.message.BrokerHeartbeatRequestData;
 import org.apache.kafka.common.message.BrokerHeartbeatResponseData;
 import org.apache.kafka.common.message.DescribeQuorumRequestData;
 import org.apache.kafka.common.message.DescribeQuorumResponseData;
+import org.apache.kafka.common.message.ListPartitionReassignmentsRequestData;
+import org.apache.kafka.common.message.ListPartitionReassignmentsResponseData;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.protocol.Errors;
@@ -32,9 +35,13 @@ public final class Observer {
         void run() throws Exception;
     }
 
+    private interface Probe {
+        boolean isAnswered(Connection connection) throws IOException;
+    }
+
     private static final int INTERVAL_MS = 250;
     private static final int TIMEOUT_MS = 500;
-    private static final int STALE_REQUEST_TIMEOUT_MS = 10_000;
+    private static final int LONG_TIMEOUT_MS = 10_000;
     /** An epoch below any that a controller hands out. */
     private static final int STALE_EPOCH = 0;
 
@@ -46,6 +53,8 @@ public final class Observer {
             JsonNode order = Messages.parse(Driver.receive());
             if (order.has("brokers")) {
                 watch(order);
+            } else if (order.has("probed")) {
+                Messages.texts(order.get("probed")).forEach((node, address) -> probe(Integer.parseInt(node), address));
             } else {
                 sendStaleRequests(order);
             }
@@ -115,14 +124,38 @@ public final class Observer {
 
     private static Poll voterPoll(int node, String address) {
         Connection connection = new Connection(address, TIMEOUT_MS);
-        DescribeQuorumRequestData request = new DescribeQuorumRequestData().setTopics(List.of(new DescribeQuorumRequestData.TopicData()
-            .setTopicName("__cluster_metadata")
-            .setPartitions(List.of(new DescribeQuorumRequestData.PartitionData()))));
+        DescribeQuorumRequestData request = describeQuorum();
         return () -> connection.ask(request, 2, DescribeQuorumResponseData::new).topics().forEach(topic -> topic.partitions().forEach(quorum -> {
             if (quorum.errorCode() != 0 || quorum.leaderEpoch() < 0) return;
             List<?> voters = quorum.currentVoters().stream().map(voter -> List.of(voter.replicaId(), voter.replicaDirectoryId().toString())).toList();
             tell("quorum", "node", quorum.leaderId(), "epoch", quorum.leaderEpoch(), "voters", voters);
         }));
+    }
+
+    private static DescribeQuorumRequestData describeQuorum() {
+        return new DescribeQuorumRequestData().setTopics(List.of(new DescribeQuorumRequestData.TopicData()
+            .setTopicName("__cluster_metadata")
+            .setPartitions(List.of(new DescribeQuorumRequestData.PartitionData()))));
+    }
+
+    /** Any other error than these could come from a thread before the one that is meant. */
+    private static void probe(int node, String address) {
+        probe(node, address, "ListPartitionReassignments", connection -> {
+            ListPartitionReassignmentsRequestData request = new ListPartitionReassignmentsRequestData().setTopics(null);
+            Errors error = Errors.forCode(connection.ask(request, 0, ListPartitionReassignmentsResponseData::new).errorCode());
+            return error == Errors.NONE || error == Errors.NOT_CONTROLLER;
+        });
+        probe(node, address, "DescribeQuorum", connection -> connection.ask(describeQuorum(), 2, DescribeQuorumResponseData::new).errorCode() == 0);
+    }
+
+    private static void probe(int node, String address, String request, Probe probe) {
+        Connection connection = new Connection(address, LONG_TIMEOUT_MS);
+        AtomicBoolean isAnswered = new AtomicBoolean();
+        repeat(() -> {
+            if (isAnswered.get() || !probe.isAnswered(connection)) return;
+            isAnswered.set(true);
+            tell("probed", "node", node, "request", request);
+        });
     }
 
     private static void pollZooKeeper(int node, String address) throws IOException {
@@ -139,7 +172,7 @@ public final class Observer {
 
     /** Sends the controller requests with an old epoch of a broker, which ask for no change. */
     private static void sendStaleRequests(JsonNode order) {
-        Connection connection = new Connection(order.get("address").asText(), STALE_REQUEST_TIMEOUT_MS);
+        Connection connection = new Connection(order.get("address").asText(), LONG_TIMEOUT_MS);
         int broker = order.get("broker").asInt();
         AlterPartitionRequestData alter = new AlterPartitionRequestData().setBrokerId(broker).setBrokerEpoch(STALE_EPOCH).setTopics(List.of(
             new AlterPartitionRequestData.TopicData().setTopicId(Uuid.ONE_UUID).setPartitions(List.of(new AlterPartitionRequestData.PartitionData()))));
