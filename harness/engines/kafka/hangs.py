@@ -20,6 +20,7 @@ _OF_EVENTS = ("org.apache.kafka.queue.KafkaEventQueue$EventContext.run(", "kafka
 _UNTIL_SHUTDOWN = (
     "kafka.server.KafkaServer.awaitShutdown(",
     "org.apache.zookeeper.server.quorum.QuorumCnxManager$Listener.run(",
+    "org.apache.zookeeper.server.quorum.Leader$LearnerCnxAcceptor.run(",
 )
 #: The likeliest cause comes first. A thread at a lock usually waits for one of the others.
 _ORDER = ("loop", "event", "result", "lock")

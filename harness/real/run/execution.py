@@ -326,7 +326,8 @@ def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]
         for node_id, host in cluster.hosts.items():
             if text := redacted(host.log_text(), secrets):
                 (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
-        for node_id, text in cluster.stacks.items() if with_stacks else ():
-            (folder / f"{node_id}.threads").write_text(redacted(text, secrets), encoding="utf-8")
+        if with_stacks:
+            for node_id, text in cluster.stacks.items():
+                (folder / f"{node_id}.threads").write_text(redacted(text, secrets), encoding="utf-8")
     except OSError as error:
         raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None
