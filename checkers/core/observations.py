@@ -51,3 +51,12 @@ def has_known_timing(header: Header) -> bool:
     settings = {**header.properties, **header.zookeeper_properties}
     has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
     return "group-member-expired" in (header.observations or ()) and bool(header.recovery_us) and not has_work
+
+
+def metadata_spread_us(header: Header) -> int:
+    """Return the time within which a committed change reaches all healthy nodes.
+
+    A waiting fetch is answered with the high watermark from its arrival, so a broker may need two (before KIP-1166).
+    """
+    fetch_us = header.timing.get("raft_max_fetch_wait_us", 0) if header.controllers else 0
+    return max(300_000, 2 * fetch_us + 200_000)

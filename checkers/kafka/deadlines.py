@@ -299,12 +299,3 @@ class RecoveryChecker(BaseChecker):
         )
         change = None if key is None else self.state.last_change(key, faults.end.index)
         self.report(rule, message, faults.end, others, node, key, cause=cause, decisive=change, details=details)
-
-
-def metadata_spread_us(header: Header) -> int:
-    """Return the time within which a committed change reaches all healthy nodes.
-
-    A waiting fetch is answered with the high watermark from its arrival, so a broker may need two (before KIP-1166).
-    """
-    fetch_us = header.timing.get("raft_max_fetch_wait_us", 0) if header.controllers else 0
-    return max(300_000, 2 * fetch_us + 200_000)

@@ -52,3 +52,10 @@ POLL_ORDER = Rule(
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
 )
+LISTED = Rule(
+    "LatestOffsetCommitted",
+    "ListOffsets covers all committed records, and no others.",
+    "KIP-207",
+    assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
+)

@@ -17,6 +17,8 @@ from fencepost.checkers.core.rule import KRAFT
 from fencepost.checkers.policy.causes import STARTED_OVER, Cause
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.admin_requests import AdminRequest, AdminRequests
+from fencepost.checkers.state.client_calls import ClientCalls
+from fencepost.checkers.state.disturbances import Disturbances
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.checkers.state.fault_windows import FaultWindows
@@ -46,6 +48,7 @@ class SharedState:
 
     Read the parts through this object each time, and do not change them.
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
+    calls, disturbances: at the end, the clients' operations, and when faults and changes could affect them.
     metadata: the committed brokers, topics and partitions.
     settings: the values of a setting that each broker can hold.
     syncs: keeps `durable` of each log in the ledger: the offset up to which that replica must have synced.
@@ -68,6 +71,8 @@ class SharedState:
         self.policy = policy
         self._has_zookeeper = header.mode not in ("", KRAFT) or bool(header.zookeepers)
         self.timeline = Timeline(header)
+        self.calls = ClientCalls(header, self.timeline)
+        self.disturbances = Disturbances(header, self.timeline, self.calls)
         self.clocks = WallClocks(self.timeline)
         self.appends = LeaderAppends(self.timeline)
         #: The highest applied metadata offset and whether a controller has it, among so many events.

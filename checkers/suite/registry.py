@@ -4,17 +4,14 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import GUARANTEE, Rule, RuleKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.black_box.exits import Exits
-from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders, StaleRequests
 from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
 from fencepost.checkers.kafka.black_box.remote_records import RemoteRecords
 from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.services import Services
-from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
-from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
@@ -104,6 +101,11 @@ from fencepost.checkers.kafka.share_groups.clients import ShareClients
 from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
 from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
+from fencepost.checkers.kafka.specification.access import Access
+from fencepost.checkers.kafka.specification.failures import Failures
+from fencepost.checkers.kafka.specification.logs import KeptLogs
+from fencepost.checkers.kafka.specification.metadata import KeptMetadata
+from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
@@ -153,7 +155,6 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     MetadataReads,
     ZooKeeperReads,
     AclEnforced,
-    DenialEnforced,
     CommittedRecords,
     SyncedRecords,
     MinIsr,
@@ -198,19 +199,22 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ShareCoordinators,
     ShareClients,
     Refusals,
-    KeptWrites,
     RemoteRecords,
     ReportedLeaders,
     ReportedEpochs,
     Services,
     Exits,
     Returns,
-    Stalls,
     StaleRequests,
     DescribedOwners,
     ClientMetadata,
     InvalidRequestRefused,
     FalseRefusals,
+    KeptOffsets,
+    KeptLogs,
+    KeptMetadata,
+    Access,
+    Failures,
     DuringFaults,
     DuringMigration,
     AcceptedOperations,

@@ -15,12 +15,11 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.observations import NEVER, has_known_timing
+from fencepost.checkers.core.observations import NEVER, has_known_timing, metadata_spread_us
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
-from fencepost.checkers.kafka.deadlines import metadata_spread_us
+from fencepost.checkers.kafka.permissions import Checked, has_authorizer, needed_permissions
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state import excuses
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
@@ -66,7 +65,7 @@ class ConsultedAcls(BaseChecker):
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        return DenialEnforced.is_wanted(header) and has_known_timing(header)
+        return has_authorizer(header) and has_known_timing(header)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

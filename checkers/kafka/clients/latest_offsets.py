@@ -9,7 +9,7 @@ leader in its epoch during the request. After a loss, the lower bound covers the
 leader's restart within its epoch (ZooKeeper mode), it follows only from what is committed afterwards.
 
 *LatestOffsetCommitted.* At read_committed the response is the last stable offset, which `LsoIsRight` checks. The
-earliest offset, and that of a time, have only the upper bound.
+offset of a time has only the upper bound.
 """
 
 from types import MappingProxyType
@@ -17,8 +17,8 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.record_rules import LISTED
 from fencepost.checkers.state import excuses
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -27,22 +27,14 @@ from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
-RULE = Rule(
-    "LatestOffsetCommitted",
-    "ListOffsets covers all committed records, and no others.",
-    "KIP-207",
-    assumes=INTACT_RECORDS,
-    layer=Layer.CLIENTS,
-)
-
 
 class LatestOffsets(BaseChecker):
     """Checks at each response that ListOffsets returns the end of the committed records."""
 
     name = "latest-offsets"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS
-    rules = (RULE,)
-    due = MappingProxyType({RULE: ev.ListOffsets})
+    rules = (LISTED,)
+    due = MappingProxyType({LISTED: ev.ListOffsets})
     is_local = True
     needs = frozenset({"leader-start", "high-watermark"})
 
@@ -68,14 +60,14 @@ class LatestOffsets(BaseChecker):
         offset = event.offset
         epoch = event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
-        self.compared(RULE)
+        self.compared(LISTED)
         shown = self._highest.get(event.key)
         highest = 0 if shown is None else shown.high_watermark
         if offset > highest:
-            self.report(RULE, f"{words}, but no high watermark was above {highest}", event, against=shown)
+            self.report(LISTED, f"{words}, but no high watermark was above {highest}", event, against=shown)
         if event.timestamp != "latest" or event.ago_us is not None:
             if offset == highest and event.timestamp != "earliest":
-                self.report(RULE, f"{words} for a time, but that record was not committed", event, against=shown)
+                self.report(LISTED, f"{words} for a time, but that record was not committed", event, against=shown)
             return
         if not is_read_committed(event):
             self._check_lower_bound(event, invoked, words)
@@ -94,9 +86,9 @@ class LatestOffsets(BaseChecker):
             missed.append((partition, mark))
         for partition, mark in missed[-1:]:
             lowered = excuses.shortened_log(partition, mark.event, event.offset)
-            if not self.is_excused(RULE, lowered, event):
+            if not self.is_excused(LISTED, lowered, event):
                 self.report(
-                    RULE, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
+                    LISTED, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
                 )
 
     def _was_led(self, partition: PartitionLedger, epoch: int, since: int) -> bool:

@@ -5,8 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from fencepost.checkers.core.observations import has_known_timing
-from fencepost.checkers.kafka.deadlines import metadata_spread_us
+from fencepost.checkers.core.observations import has_known_timing, metadata_spread_us
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata

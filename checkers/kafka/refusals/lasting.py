@@ -2,7 +2,7 @@
 
 *NoLastingFailure.* Example: after a coordinator's failover no join completes, and each poll of the group times out.
 
-*NoLastingFailure.* Only the late operations count (see EventuallyWriteAcked), and of those only the ones since the last
+*NoLastingFailure.* The late operations (see EventuallyWriteAcked) are also checked at the end, since the last
 success: that of the same client, or of any. An operation keeps failing if it has failed twice, and for longer than a
 group and its clients get to recover. If all nodes are back, ListOffsets, DeleteRecords, DescribeConfigs, elections and
 CreatePartitions only get twice the time in which metadata spreads and a follower fetches. For timeouts, the time counts
@@ -24,9 +24,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fencepost.checkers.core.observations import has_known_timing
+from fencepost.checkers.core.observations import has_known_timing, metadata_spread_us
 from fencepost.checkers.core.rule import Layer
-from fencepost.checkers.kafka.deadlines import metadata_spread_us, timed_rule
+from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.groups.converged_group import GroupDeadlines
 from fencepost.checkers.kafka.recovery.remaining_faults import why_stuck
 from fencepost.checkers.kafka.recovery.services import has_own_rule
@@ -42,7 +42,9 @@ from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
 
-LASTING = timed_rule("NoLastingFailure", "After the faults, no kind of operation keeps failing.", layer=Layer.CLIENTS)
+LASTING = timed_rule(
+    "NoLastingFailure", "Outside of a disturbance, no valid request keeps failing.", layer=Layer.CLIENTS
+)
 #: These are tried again after they have had their effect, and are then refused.
 OnceOnly = ev.ElectLeader | ev.CreatePartitions
 _Simple = ev.ListOffsets | ev.DeleteRecords | ev.DescribeConfig | OnceOnly

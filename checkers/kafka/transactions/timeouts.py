@@ -47,7 +47,7 @@ from fencepost.histories.text.durations import seconds
 
 SPURIOUS = Rule(
     "NoSpuriousFatalError",
-    "A producer is fenced only by a successor, a timeout or an expiry, and fails only under faults.",
+    "A client fails fatally only for a cause that Kafka documents, such as a producer's successor or timeout.",
     "KIP-890",
     assumes=INTACT_RECORDS_AND_CLOCKS,
     layer=Layer.COORDINATORS,

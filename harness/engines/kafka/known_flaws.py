@@ -7,8 +7,8 @@ the flaw's own trigger on the same object, and the catalogue says that the flaw 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.kafka.black_box.written_values import normalised
 from fencepost.checkers.kafka.quorum.log import MAJORITY
+from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.kafka_code.part import Act

@@ -9,11 +9,11 @@ from collections.abc import Iterable
 
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.black_box.exits import Exits
-from fencepost.checkers.kafka.black_box.stalls import Stalls
 from fencepost.checkers.kafka.procedures.outcome import ProcedureOutcome
 from fencepost.checkers.kafka.run.gaps import CatastrophicFaults
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
 from fencepost.harness.results.runs.report import RunReport
 
@@ -31,7 +31,7 @@ def checker_notes(verdict: Verdict, checkers: Iterable[tuple[str, Iterable[str]]
         CatastrophicFaults.name,
         ProcedureOutcome.name,
         Exits.name,
-        Stalls.name,
+        Failures.name,
         *(_OF_VALID_RUNS if verdict == "valid" else ()),
     )
     return [note for name, notes in checkers if name in shown for note in notes]

@@ -184,9 +184,9 @@ def test_acknowledged_settings_and_topics_are_there_in_the_end() -> None:
     history.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "4"}})
     assert "retention.ms of topic orders is 4. But it was set to 5" in history.broken()["AcknowledgedMetadataWrite"]
     history.ask("describe-topics", None, {}, {"topics": {}})
-    assert history.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
-    assert "it was created, with an acknowledgement at 1.000 s, and no client is known to have deleted it since" in (
-        str(history.results()["kept-writes"].violations)
+    assert history.results()["kept-metadata"].counts == {"AcknowledgedMetadataWrite": 2}
+    assert "But it was created with the id t at 1.000 s, and no later request explains that" in (
+        str(history.results()["kept-metadata"].violations)
     )
 
 
@@ -244,7 +244,7 @@ def test_a_request_under_an_old_epoch_is_refused() -> None:
 def test_simulated_clusters_are_checked_by_the_other_rules() -> None:
     history = ClientHistory(target=None)
     history.produce("a", 0)
-    assert not {"kept-writes", "told-leaders", "services"}.intersection(history.results())
+    assert not {"told-leaders", "services"}.intersection(history.results())
 
 
 def test_a_refused_record_must_not_be_read_and_an_indeterminate_one_may_be() -> None:
@@ -275,7 +275,7 @@ def test_a_deleted_setting_may_have_any_value_and_one_that_is_not_listed_is_unkn
         history.poll()
     for entries, verdict in (({"min.insync.replicas": "2"}, "valid"), ({}, "unknown")):
         history.ask("describe-config", "orders", {}, {"entries": entries})
-        assert history.results()["kept-writes"].verdict == verdict
+        assert history.results()["kept-metadata"].verdict == verdict
 
 
 def test_a_missing_right_or_a_run_that_went_wrong_is_no_failure_to_recover() -> None:

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from real_history import KEY, ClientHistory
 
-from fencepost.checkers.kafka.black_box import kept_writes
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.specification import offsets
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories import vocabulary as ev
@@ -18,13 +19,19 @@ from fencepost.histories.history import read_history
 
 READABLE, ACKNOWLEDGED = "CommittedOffsetReadable", "AcknowledgedMetadataWrite"
 OWN_CLUSTER = {"auto.create.topics.enable": "false"}
+CHECKERS = ("kept-offsets", "kept-metadata")
 RECORDED = Path(__file__).with_name("real_reads.jsonl.gz")
 
 
+def kept(history: ClientHistory) -> Result:
+    """Return the results about offsets and metadata as one."""
+    first, second = (history.results()[name] for name in CHECKERS)
+    assert [one.notes for one in (first, second) if one.crashed] == []
+    return Result("both", first.violations + second.violations, claims=first.claims + second.claims)
+
+
 def broken(history: ClientHistory) -> list[str]:
-    result = history.results()["kept-writes"]
-    assert not result.crashed, result.notes
-    return [str(violation.rule) for violation in result.violations]
+    return [str(violation.rule) for violation in kept(history).violations]
 
 
 @pytest.mark.parametrize(("offset", "rules"), [(5, []), (3, [READABLE]), (-1, [READABLE]), (9, [READABLE])])
@@ -70,7 +77,7 @@ def test_only_the_loss_of_the_last_committed_record_explains_a_reset(
     monkeypatch: pytest.MonkeyPatch, lost_offset: int, rules: list[str]
 ) -> None:
     causes = {lost_offset: Cause(LOST_WITH_LOG)}
-    monkeypatch.setattr(kept_writes, "loss_at", lambda _state, _key, offset: causes.get(offset, NO_CAUSE))
+    monkeypatch.setattr(offsets, "loss_at", lambda _state, _key, offset: causes.get(offset, NO_CAUSE))
     history = ClientHistory(clients=[1001, 1002])
     history.poll((8, "i"))
     history.commit(2)
@@ -169,7 +176,7 @@ def test_a_removed_setting_stays_removed(removal: str, is_own: bool | None, defa
     if default is not None:
         described(history, default, None, "other")
     described(history, "7", is_own)
-    assert history.results()["kept-writes"].verdict == verdict
+    assert kept(history).verdict == verdict
 
 
 @pytest.mark.parametrize(
@@ -207,7 +214,7 @@ def test_a_write_that_the_last_read_misses_is_not_valid_however_recent(is_read_a
     history.ask("describe-config", "t", {}, {"entries": {"ratio": "1"}, "overrides": []})
     if is_read_again:
         described(history, "7", is_own=True)
-    assert history.results()["kept-writes"].verdict == verdict
+    assert kept(history).verdict == verdict
 
 
 @pytest.mark.parametrize(("is_deleted", "rules"), [(True, []), (False, [ACKNOWLEDGED])])
@@ -230,16 +237,16 @@ def test_a_changed_setting_whose_final_read_fails_is_not_valid(is_read_again: bo
     history.ask("alter-config", "t", {"name": "ratio", "value": "7"}, {})
     described(history, "7", is_own=True)
     history.heals()
-    assert history.results()["kept-writes"].verdict == "valid"
+    assert kept(history).verdict == "valid"
     history.ask("describe-config", "t", {}, {}, type_=FAIL, error="REQUEST_TIMED_OUT")
     if is_read_again:
         described(history, "7", is_own=True)
-    assert history.results()["kept-writes"].verdict == verdict
+    assert kept(history).verdict == verdict
 
 
 def outcome_of(history: ClientHistory) -> tuple[str, int]:
     """Return the verdict, and the number of checks that were not made."""
-    result = history.results()["kept-writes"]
+    result = kept(history)
     return result.verdict, sum(checks.skipped.total() for claim in result.claims for checks in claim.rules.values())
 
 
@@ -249,16 +256,16 @@ def fetch(history: ClientHistory, offset: int | None, f: str = "fetch-offsets") 
 
 @pytest.mark.parametrize(("is_written", "verdict"), [(False, "valid"), (True, "unknown")])
 def test_a_read_that_omits_a_written_place_leaves_the_verdict_open(is_written: bool, verdict: str) -> None:
-    offsets, settings = ClientHistory(), ClientHistory()
-    offsets.ask("commit-offsets", "g", {"offsets": {KEY: 3}}, {}, type_=OK if is_written else INFO)
-    fetch(offsets, None)
-    fetch(offsets, 3, "final-offsets")
+    commits, settings = ClientHistory(), ClientHistory()
+    commits.ask("commit-offsets", "g", {"offsets": {KEY: 3}}, {}, type_=OK if is_written else INFO)
+    fetch(commits, None)
+    fetch(commits, 3, "final-offsets")
     settings.ask("create-topic", "t", {}, {})
     settings.ask("alter-config", "t", {"name": "ratio", "value": "7"}, {}, type_=OK if is_written else INFO)
     settings.wait(6)
     settings.ask("describe-config", "t", {}, {"entries": {}, "overrides": []})
     described(settings, "7", is_own=True)
-    assert outcome_of(offsets) == outcome_of(settings) == (verdict, 1)
+    assert outcome_of(commits) == outcome_of(settings) == (verdict, int(is_written))
 
 
 @pytest.mark.parametrize(
@@ -339,7 +346,7 @@ def test_a_message_names_the_source_of_a_setting() -> None:
         ("create delete create?", ["b", "b"], []),
         ("create delete create?", ["b", "c"], [ACKNOWLEDGED]),
         ("create? delete create", ["a", "b"], [ACKNOWLEDGED]),
-        ("create? delete create?", ["b", "c"], []),
+        ("create? delete create?", ["b", "c"], [ACKNOWLEDGED]),
         ("create delete? create?", ["a", None, "b"], []),
         ("create", ["00000000-0000-0000-0000-000000000000", "AAAAAAAAAAAAAAAAAAAAAA", "a"], []),
     ],
@@ -374,7 +381,7 @@ def test_an_indeterminate_transaction_may_commit_its_offsets_unless_it_aborts(
 
 
 @pytest.mark.parametrize(
-    ("asked", "answer", "kept"),
+    ("asked", "answer", "written"),
     [
         ({}, {"offsets": {KEY: 5}}, 5),
         ({"offsets": {KEY: 5}}, {"offsets": {}, "refused": {KEY: "TOPIC_AUTHORIZATION_FAILED"}}, 3),
@@ -382,16 +389,16 @@ def test_an_indeterminate_transaction_may_commit_its_offsets_unless_it_aborts(
 )
 @pytest.mark.parametrize("offset", [3, 5])
 def test_a_commit_writes_what_its_answer_names(
-    asked: dict[str, Any], answer: dict[str, Any], kept: int, offset: int
+    asked: dict[str, Any], answer: dict[str, Any], written: int, offset: int
 ) -> None:
     history = ClientHistory()
     history.commit(3)
     history.ask("commit-offsets", "g", asked, answer)
     fetch(history, offset, "final-offsets")
-    assert broken(history) == [READABLE] * (offset != kept)
+    assert broken(history) == [READABLE] * (offset != written)
 
 
-@pytest.mark.parametrize(("waited_s", "outcome"), [(56, ("invalid", 0)), (57, ("unknown", 1))])
+@pytest.mark.parametrize(("waited_s", "outcome"), [(56, ("invalid", 0)), (57, ("unknown", 0))])
 def test_an_offset_may_expire_after_its_retention(waited_s: int, outcome: tuple[str, int]) -> None:
     history = ClientHistory(properties={"offsets.retention.minutes": "1"})
     history.commit(3)
@@ -431,8 +438,8 @@ def test_each_harmful_edit_of_one_read_in_a_recorded_history_is_invalid(tmp_path
     events = list(history.events)
 
     def violations(edited: list[Event]) -> list[int]:
-        (result,) = (one for one in run_checkers(history.header, edited) if one.checker == "kept-writes")
-        return [violation.events[-1] for violation in result.violations]
+        results = (one for one in run_checkers(history.header, edited) if one.checker in CHECKERS)
+        return [violation.events[-1] for result in results for violation in result.violations]
 
     edits = list(harmful_edits(events))
     assert violations(events) == []
@@ -465,7 +472,7 @@ def test_a_topic_that_has_lost_its_id_is_not_valid(listed: dict[str, str], verdi
     history.ask("create-topic", "t", {}, {"topic_id": "a"})
     history.wait(6)
     history.ask("describe-topics", None, {}, {"topics": listed})
-    assert history.results()["kept-writes"].verdict == verdict
+    assert kept(history).verdict == verdict
 
 
 @pytest.mark.parametrize(("seen", "final", "rules"), [("2", "2", []), ("1", "1", []), ("2", "1", [ACKNOWLEDGED])])

@@ -6,7 +6,7 @@ from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.returns import Returns
-from fencepost.checkers.kafka.black_box.stalls import Stalls
+from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.harness.results.terminal.notes import checker_notes
 
 S = 1_000_000
@@ -167,19 +167,26 @@ def test_brokers_that_nobody_polled_are_not_blamed():
     assert history.checked_by(Returns).verdict == "unknown"
 
 
-@pytest.mark.parametrize(("length_s", "has_fault", "stalls"), [(15, False, 3), (5, False, 0), (15, True, 0)])
-def test_a_stall_without_a_fault_is_reported(length_s, has_fault, stalls):
-    history, write = Servers(), {"records": ["a"], "acks": -1}
-    history.client("invoke", "subscribe", "g", {"topics": ["orders"]})
-    history.client("ok", "produce", KEY, {**write, "base_offset": 0})
+@pytest.mark.parametrize(("length_s", "has_fault", "stalls"), [(14, False, 3), (6, False, 0), (14, True, 0)])
+def test_a_stall_without_a_fault_is_noted(length_s, has_fault, stalls):
+    history, write = Servers(clients=[1001]), {"records": ["a"], "acks": -1}
+
+    def ask(f, key, value, answer, type_="ok", error=None):
+        history.client("invoke", f, key, value)
+        history.client(type_, f, key, {**value, **answer}, error=error)
+
+    ask("create-topic", "orders", {}, {})
+    ask("produce", KEY, {**write, "records": ["b", "c"]}, {"base_offset": 0})
+    ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "b"]]}})
     if has_fault:
         history.hits("pause", 13)
-    for at_s in (1, 1 + length_s):
+    for at_s in (20, 20 + length_s // 2, 20 + length_s):
         history.polls(at_s, silent=[13])
-        history.client("ok", "poll", None, {"group": "g", "records": {}})
-        history.client("info", "produce", KEY, write, error="TIMED_OUT")
-    result = history.checked_by(Stalls)
-    assert len(checker_notes("valid", [(result.checker, result.notes)])) == stalls
+        ask("poll", None, {"group": "g"}, {"records": {}})
+        ask("produce", KEY, write, {}, "info", "TIMED_OUT")
+    ask("final-read", KEY, {}, {"records": [[0, "b"], [1, "c"]]})
+    result = history.checked_by(Failures)
+    assert (len(checker_notes("valid", [(result.checker, result.notes)])), result.violations) == (stalls, [])
 
 
 @pytest.mark.parametrize(("node", "code", "is_explained"), [(11, None, True), (12, None, False), (11, 1, False)])

@@ -77,12 +77,6 @@ def with_unanswered_deletion(resource: str) -> Cluster:
     return history
 
 
-@pair(causes.NOT_OBSERVED, "DenialEnforced")
-def denial_that_may_be_deleted(is_wrong):
-    """Outside: the unanswered deletion names another topic."""
-    return written_despite_acl(with_unanswered_deletion("topic:audit" if is_wrong else RESOURCE), (1, 2, 3), "access")
-
-
 @pair(causes.NOT_OBSERVED, "AclsConsulted")
 def acl_that_may_be_deleted(is_wrong):
     """Outside: the unanswered deletion names another topic."""

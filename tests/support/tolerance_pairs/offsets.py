@@ -288,7 +288,7 @@ def tombstone_of_a_group_that_was_joined_during_its_batch(is_wrong):
 def _stale_on_real_brokers(history: ClientHistory, is_stable: bool) -> list[Result]:
     history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": is_stable}, {"offsets": {KEY: -1}})
     history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: 3}})
-    return checked(history.header, history.recorder.events, "kept-writes")
+    return checked(history.header, history.recorder.events, "kept-offsets")
 
 
 @pair(causes.NOT_YET_DUE, "CommittedOffsetReadable")
@@ -301,12 +301,24 @@ def fetch_on_real_brokers_soon_after_the_commit(is_wrong):
 
 
 @pair(causes.NOT_OBSERVED, "CommittedOffsetReadable")
-def fetch_on_real_brokers_after_the_retention(is_wrong):
-    """Outside: it ends 59 s after the commit began, with a retention of a minute."""
-    history = ClientHistory(properties={"offsets.retention.minutes": "1"})
+def failed_fetch_on_real_brokers(is_wrong):
+    """Outside: it succeeds."""
+    history = ClientHistory()
     history.commit(3)
-    history.wait(57 - is_wrong)
-    return _stale_on_real_brokers(history, is_stable=True)
+    answer = {"offsets": {KEY: -1}} if is_wrong else {}
+    history.ask("fetch-offsets", "g", {"partitions": [KEY]}, answer, type_=OK if is_wrong else FAIL)
+    return checked(history.header, history.recorder.events, "kept-offsets")
+
+
+@pair(causes.NOT_OBSERVED, "CommittedOffsetReadable")
+def start_of_a_real_consumer_that_commits_automatically(is_wrong):
+    """Outside: the history has all commits."""
+    history = ClientHistory(clients=[1001, 1002], consumer_properties={"enable.auto.commit": str(not is_wrong).lower()})
+    history.poll((0, "a"), (1, "b"))
+    history.commit(2)
+    history.wait(6)
+    history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[1, "b"]]}}, process=1)
+    return checked(history.header, history.recorder.events, "kept-offsets")
 
 
 @pair(causes.NOT_OBSERVED, "AcknowledgedMetadataWrite")
@@ -317,7 +329,7 @@ def failed_read_of_settings_on_real_brokers(is_wrong):
     history.wait(6)
     error = "UNKNOWN_TOPIC_OR_PARTITION" if is_wrong else "REQUEST_TIMED_OUT"
     history.ask("describe-config", "t", {}, {}, type_=FAIL, error=error)
-    return checked(history.header, history.recorder.events, "kept-writes")
+    return checked(history.header, history.recorder.events, "kept-metadata")
 
 
 @pair(causes.POSTPONED, "CommittedOffsetReadable")
@@ -356,12 +368,12 @@ def stable_fetch_during_a_handover_on_whole_kafka(is_wrong):
 
     history.leads(1, 0, key=key)
     begins("leader-start", 1, 0)
-    history.commit(3)
     begins("leader-start", 2, 1)
+    history.commit(3)
     if is_wrong:
         begins("follower-start", 1, 1)
     history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": True}, {"offsets": {KEY: -1}})
     if not is_wrong:
         begins("follower-start", 1, 1)
     history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: 3}})
-    return checked(history.header, history.recorder.events, "kept-writes")
+    return checked(history.header, history.recorder.events, "kept-offsets")

@@ -3,7 +3,8 @@
 from checked_history import results_of
 from late_history import HOME, LIST, POLL, Recovered
 from partition_history import KEY
-from tolerated_history import OFFSETS, SECOND
+from real_history import ClientHistory
+from tolerated_history import OFFSETS, SECOND, checked
 from written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
@@ -11,7 +12,7 @@ from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.policy import causes
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.histories.event import FAULT
+from fencepost.histories.event import FAIL, FAULT
 from tolerance_pairs.pair import pair
 
 REFUSAL, LASTING = "NoFalseRefusal", "NoLastingFailure"
@@ -147,3 +148,15 @@ def resignation_without_slack(is_wrong):
     short = "replica_lag_time_max_us" if is_wrong else "controller_quorum_fetch_timeout_us"
     history.header["timing"] = {**history.header["timing"], short: 1_000}
     return results_of(history.header, history.recorder.events, Disruptions)
+
+
+@pair(causes.POSTPONED, LASTING)
+def writes_that_keep_failing_during_a_fault(is_wrong):
+    """Outside: the fault is on another client."""
+    history = ClientHistory(virtual_time=True, clients=[1001, 1002])
+    history.ask("create-topic", "orders", {}, {})
+    history.wait(12)
+    history.recorder.fault(history.now_us, "pause", None, {"nodes": [1001 + is_wrong], "duration_us": 9 * SECOND})
+    for _ in range(4):
+        history.ask("produce", KEY, WRITE, {}, type_=FAIL, error="NOT_ENOUGH_REPLICAS")
+    return checked(history.header, history.recorder.events, "failures")

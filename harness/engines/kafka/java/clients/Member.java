@@ -37,6 +37,8 @@ final class Member implements ConsumerRebalanceListener {
     private String name;
     private boolean hasJoined;
     private boolean wantsRecords;
+    /** An exception without an error code that was thrown between two operations. The next one reports it. */
+    private Failure unreported;
 
     Member(Client client) {
         this.client = client;
@@ -47,7 +49,12 @@ final class Member implements ConsumerRebalanceListener {
     }
 
     /** Makes the consumer that the operation asks for, unless that is the current one. */
-    private void open(Operation operation) {
+    private void open(Operation operation) throws Failure {
+        if (unreported != null) {
+            Failure failure = unreported;
+            unreported = null;
+            throw failure;
+        }
         Map<String, Object> wanted = identityOf(operation);
         if (operation.has("restart") || !wanted.equals(identity)) close();
         if (consumer == null) {
@@ -146,6 +153,7 @@ final class Member implements ConsumerRebalanceListener {
         try {
             fetch(time);
         } catch (Failure failure) {
+            if (failure.error.endsWith("Exception")) unreported = failure;
             Thread.sleep(time);
         }
     }

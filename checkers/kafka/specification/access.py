@@ -1,0 +1,103 @@
+"""Checks that each allowed or denied request fits the ACLs. Real clients are super users, so only simulated ones count.
+
+Examples of violations:
+
+- DenialEnforced: an ACL that denies User:client2 WRITE on clicks is acknowledged. Seconds later and without a fault, a
+  produce of client 2 to clicks succeeds.
+- NoFalseRefusal: a DENY ACL is deleted, and its client is still denied seconds later.
+
+*DenialEnforced.* A produce needs WRITE on the topic, and a poll needs READ on the topics that it returns. An offset
+commit needs READ on the group and on each topic. Reading offsets or settings needs DESCRIBE. A produce with acks=0 has
+no response and is not checked.
+"""
+
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.rule import Layer, Rule
+from fencepost.checkers.kafka.checker import HistorySource
+from fencepost.checkers.kafka.permissions import Checked, has_authorizer, needed_permissions
+from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
+from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read
+from fencepost.checkers.kafka.specification.objects import Acl, Acls
+from fencepost.checkers.state.client_calls import Call
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+
+DENIAL = Rule("DenialEnforced", "No request succeeds that the ACLs forbid.", "KIP-801", layer=Layer.CLIENTS)
+
+
+class Access(ObjectChecker):
+    """Checks the ACLs of each resource."""
+
+    name = "access"
+    claim = ClaimKind.METADATA_CONSISTENCY
+    rules = (DENIAL, FALSE_REFUSAL, ACKNOWLEDGED)
+    other_claims = MappingProxyType({FALSE_REFUSAL: ClaimKind.RECOVERY})
+    targets = (HistorySource.SIMULATION,)
+    due = MappingProxyType({DENIAL: ev.Produce})
+    consumes = frozenset({ev.CreateAcl.F})
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        return super().is_wanted(header) and has_authorizer(header)
+
+    def is_due(self, event: Event) -> bool:
+        if not isinstance(event, ev.Produce) or event.type != OK or not event.acks:
+            return False
+        acls = self.state.timeline.all(ev.CreateAcl, key=f"topic:{topic_of(event.key)}")
+        return any(acl.type == OK for acl in acls) and self._super_users.isdisjoint(self.header.principals)
+
+    @property
+    def _super_users(self) -> set[str]:
+        return set(self.header.properties.get("super.users", "").split(";"))
+
+    def collect(self) -> None:
+        principals = dict(zip(self.header.clients, self.header.principals, strict=True))
+        principals = {client: one for client, one in principals.items() if one not in self._super_users}
+        is_in_zookeeper = self.header.consumer_config.get("offsets.storage") == ev.ZOOKEEPER
+        for call in self.state.calls.of(*Checked.__args__):
+            if is_in_zookeeper and isinstance(call.asked, ev.CommitOffsets | ev.FetchOffsets):
+                continue  # No broker takes part.
+            if (principal := principals.get(call.client or 0)) is not None:
+                self._take_request(call, principal)
+        for listing in self.state.calls.of(ev.DescribeAcls):
+            if listing.is_ok:
+                resource, entries = listing.asked.key, sorted(listing.answer.entries)
+                listed = tuple(sorted(Acl(resource, *entry.rsplit(" ", 2)) for entry in entries))
+                self._add_read(resource, "describe", listed, listing, ACKNOWLEDGED, f"a read listed {entries}")
+        for change in self.state.calls.of(ev.AclChange):
+            asked, is_new = change.asked, isinstance(change.asked, ev.CreateAcl)
+            acl = Acl(asked.key, asked.principal, asked.operation, asked.permission)
+            words = f"the ACL {' '.join(acl[1:])} of {asked.key} was {'created' if is_new else 'deleted'}"
+            for subject in (subject for subject in self.reads if subject.applies(asked.key)):
+                self.add_write(subject, "create" if is_new else "delete", acl, change, words)
+        if self._is_open:  # NoFalseRefusal also checks each denial by itself.
+            self.reads = {subject: reads for subject, reads in self.reads.items() if self.writes[subject]}
+
+    @property
+    def _is_open(self) -> bool:
+        return self.header.properties.get("allow.everyone.if.no.acl.found") == "true"
+
+    def _take_request(self, call: Call[Checked], principal: str) -> None:
+        f, rule, outcome = ("allow", DENIAL, "succeeded") if call.is_ok else ("deny", FALSE_REFUSAL, "was denied")
+        needed = list(needed_permissions(call.asked, call.answer)) if call.is_ok or _is_denied(call.answer) else []
+        if not call.is_ok:  # The error names only the type of the resource.
+            needed = [one for one in needed if call.answer.error == f"{one[1].upper()}_AUTHORIZATION_FAILED"]
+        for action, kind, name in needed if call.is_ok or len(needed) == 1 else ():
+            words = f"a {call.asked.f} of {principal} {outcome}, which needs {action} on {kind}:{name}"
+            self._add_read(f"{kind}:{name}", f, (principal, action), call, rule, words)
+
+    def _add_read(
+        self, resource: str, f: str, seen: object, call: Call[ev.KafkaOperation], rule: Rule, words: str
+    ) -> None:
+        read = Read(f, seen, call.asked, call.answer, rule, words, self.state.disturbances.of_copies, is_of_copy=True)
+        self.reads[Acls(resource, self._is_open)].append(read)
+
+
+def _is_denied(answer: Event) -> bool:
+    """A poll also fails for an earlier request of its consumer."""
+    return not isinstance(answer, ev.Poll) and (answer.error or "").endswith("AUTHORIZATION_FAILED")

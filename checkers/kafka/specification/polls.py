@@ -1,0 +1,161 @@
+"""Follows each consumer through its polls. A poll continues at the consumer's position, or at the group's offset."""
+
+from bisect import bisect_left
+from collections import defaultdict
+from typing import NamedTuple
+
+from fencepost.checkers.core.observations import is_read_committed, polls_of
+from fencepost.checkers.kafka.specification.objects import Offset, Resumed
+from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+
+
+class Position(NamedTuple):
+    """The offset after the last record that a consumer has returned, and that poll."""
+
+    offset: int
+    record: str
+    poll: Call[ev.Poll | ev.Txn]
+
+
+class Start(NamedTuple):
+    """A poll's first record of a partition.
+
+    subject: the consumer's position if it had to continue there, and otherwise the group's offset.
+    since: an event before the consumer read that.
+    """
+
+    subject: Offset
+    resumed: Resumed
+    since: Event
+    poll: Call[ev.Poll | ev.Txn]
+    position: Position | None
+
+
+class Polls:
+    """starts: where polls have begun. idle: by consumer and partition, whether each poll left its records waiting."""
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        self._state = state
+        self._resets_to_start = header.consumer_properties.get("auto.offset.reset", "earliest") == "earliest"
+        self.starts: list[Start] = []
+        self.idle: dict[Offset, list[tuple[Call[ev.Poll], bool]]] = defaultdict(list)
+        #: By consumer and partition. An assignment is kept until the next record.
+        self._positions: dict[Offset, Position] = {}
+        self._assignments: dict[Offset, Event | None] = {}
+        #: Where a transaction has left the position unknown.
+        self._unknown: set[Offset] = set()
+        #: By client and group, its first operation. By client and offset, the consumer that last got the partition.
+        self._first: dict[tuple[int | None, str], Event] = {}
+        self._owners: dict[tuple[int | None, Offset], str] = {}
+        #: By partition: the final read, its records, the offsets that every consumer must get, and who showed each end.
+        self._finals = {call.answer.key: call.answer for call in state.calls.of(ev.FinalRead) if call.is_ok}
+        self._records = {key: dict(read.records) for key, read in self._finals.items()}
+        self._visible = self._visible_offsets()
+        self._ends: dict[str, list[tuple[int, int]]] = defaultdict(list)
+        self._follow()
+
+    def _visible_offsets(self) -> dict[str, list[int]]:
+        """Return the offsets of the final reads, without records that may have been aborted."""
+        calls = self._state.calls.of(ev.Produce)
+        plain = {record for call in calls for record in call.asked.records}
+        visible: dict[str, list[int]] = defaultdict(list)
+        for key, read in self._finals.items():
+            visible[key] = sorted(
+                offset for offset, record in read.records if record in plain or is_read_committed(read)
+            )
+        return visible
+
+    def _follow(self) -> None:
+        calls = self._state.calls.of(ev.Produce, ev.Poll, ev.Txn, ev.Subscribe)
+        rebalances = list(reversed(self._state.timeline.all(ev.ConsumerRebalanced)))
+        for call in calls:
+            while rebalances and rebalances[-1].index < call.answer.index:
+                self._take_rebalance(rebalances.pop())
+            match call.answer:
+                case ev.Produce() as write if call.is_ok and write.acks == ev.ACKS_ALL:
+                    self._note_end(write.key, write.offset_at(len(write.records) - 1), write)
+                case ev.Subscribe() as subscription:
+                    self._first.setdefault((call.client, subscription.key), call.asked)
+                case ev.Poll() | ev.Txn() as poll if poll.group is not None and call.client is not None:
+                    self._first.setdefault((call.client, poll.group), call.asked)
+                    self._take_polls(call, poll.group)  # type: ignore[arg-type]
+
+    def _take_rebalance(self, event: ev.ConsumerRebalanced) -> None:
+        for partition in event.partitions:
+            own = Offset(event.key, partition, event.consumer)
+            self._positions.pop(own, None)
+            self._unknown.discard(own)
+            self._assignments[own] = event if event.how == "assigned" else None
+            self._owners[event.node, Offset(event.key, partition)] = event.consumer
+
+    def _take_polls(self, call: Call[ev.Poll | ev.Txn], group: str) -> None:
+        answer = call.answer
+        polled = {key: records for poll in polls_of(answer) for key, records in poll.items() if records}
+        if isinstance(answer, ev.Poll) and isinstance(call.asked, ev.Poll) and call.is_ok:
+            self._note_idle(
+                Call(call.asked, answer, call.client), group, answer.consumer or str(call.client), bool(polled)
+            )
+        for partition, records in polled.items():
+            if isinstance(answer, ev.Poll):
+                own = Offset(group, partition, answer.consumer or str(call.client))
+                self._note_start(own, records[0], call)
+                self._positions[own] = Position(records[-1][0] + 1, records[-1][1], call)
+                self._unknown.discard(own)
+            else:
+                # A transaction does not say when it has polled, and goes back if it aborts. A worker polls once.
+                own = Offset(
+                    group, partition, self._owners.get((call.client, Offset(group, partition)), str(call.client))
+                )
+                if answer.transform and self._assignments.get(own):
+                    self._note_start(own, records[0], call)
+                self._positions.pop(own, None)
+                self._unknown.add(own)
+            if own in self._assignments:
+                self._assignments[own] = None
+            self._note_end(partition, records[-1][0], answer)
+
+    def _note_start(self, own: Offset, record: tuple[int, str], call: Call[ev.Poll | ev.Txn]) -> None:
+        partition, position, assignment = own.key, self._positions.get(own), self._assignments.get(own)
+        first, visible = record[0], self._visible[partition]
+        below = bisect_left(visible, first) if self._resets_to_start and not self._is_lost(partition, *record) else 0
+        lowest = visible[below - 1] + 1 if below else 0
+        if lowest and self._state.expiry_of(partition, lowest - 1, call.answer.index):
+            lowest = 0  # A broker that stores its log start late brings deleted records back.
+        subject = Offset(own.group, partition)
+        if position is None:
+            since = assignment if own in self._assignments else self._first[call.client, own.group]
+        elif self._is_lost(partition, position.offset - 1, position.record):
+            since = None  # The consumer goes back to where the logs diverge (KIP-320).
+        elif own in self._assignments or lowest <= position.offset <= first:
+            subject, since = own, call.asked
+        else:  # A consumer that does not report its rebalances may have had one.
+            since = position.poll.asked
+        is_first_life = call.answer.index < self._state.lives.of(topic_of(partition))[0].end
+        if since is not None and is_first_life and own not in self._unknown:
+            end = max((end for index, end in self._ends[partition] if index < since.index), default=0)
+            self.starts.append(Start(subject, Resumed(lowest, first, end, call.answer.index), since, call, position))
+
+    def _note_idle(self, call: Call[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
+        for own, position in self._positions.items():
+            if own.consumer == consumer and own.group == group:
+                visible = self._visible[own.key]
+                following = bisect_left(visible, position.offset)
+                ends = (end for index, end in reversed(self._ends[own.key]) if index < call.asked.index)
+                is_behind = not has_records and following < len(visible) and visible[following] < next(ends, 0)
+                self.idle[own].append((call, is_behind))
+
+    def _note_end(self, partition: str, last: int | None, event: Event) -> None:
+        ends = self._ends[partition]
+        if last is not None and (not ends or ends[-1][1] <= last):
+            ends.append((event.index, last + 1))
+
+    def _is_lost(self, partition: str, offset: int, record: str) -> bool:
+        """Whether the final log lacks a record that was polled. The rules about lost records decide about that."""
+        final = self._finals.get(partition)
+        is_kept = final is None or offset < (final.log_start_offset or 0)
+        return not is_kept and self._records[partition].get(offset) != record

@@ -1,0 +1,92 @@
+"""A valid request may keep failing only during a disturbance, or while the state explains it."""
+
+from typing import Any
+
+import pytest
+from real_history import KEY, ClientHistory
+
+from fencepost.histories.event import FAIL
+
+LASTING = ["NoLastingFailure"]
+WRITE = {"records": ["a"], "acks": -1}
+
+
+def started(creation: dict[str, Any] | None = None, **header: Any) -> ClientHistory:
+    """Whole Kafka after its start. A request may fail for 5.8 s, and each takes 2 s."""
+    history = ClientHistory(**{"virtual_time": True, "clients": [1001, 1002], **header})
+    history.ask("create-topic", "orders", {"partitions": 2, "replication_factor": 3, **(creation or {})}, {})
+    history.wait(12)
+    return history
+
+
+def fail(history: ClientHistory, times: int = 4, error: str = "NOT_ENOUGH_REPLICAS", key: str = KEY) -> ClientHistory:
+    for _ in range(times):
+        history.ask("produce", key, WRITE, {}, type_=FAIL, error=error)
+    return history
+
+
+def rules(history: ClientHistory) -> list[str]:
+    result = history.results()["failures"]
+    assert not result.crashed, result.notes
+    return [violation.rule for violation in result.violations]
+
+
+@pytest.mark.parametrize(("times", "expected"), [(3, []), (4, LASTING)])
+def test_writes_may_fail_for_a_short_time(times: int, expected: list[str]) -> None:
+    assert rules(fail(started(), times)) == expected
+
+
+def test_two_failures_far_apart_may_be_chance() -> None:
+    history = fail(started(), 1)
+    history.wait(20)
+    assert rules(fail(history, 1)) == []
+
+
+def test_in_real_time_a_lasting_failure_is_only_a_note() -> None:
+    result = fail(started(virtual_time=False), 8).results()["failures"]
+    assert (result.violations, len(result.notes)) == ([], 1)
+
+
+@pytest.mark.parametrize(("partition", "expected"), [(KEY, []), ("orders-1", LASTING)])
+def test_an_election_disturbs_only_its_partition(partition: str, expected: list[str]) -> None:
+    history = started()
+    history.ask("elect-leader", partition, {"election_type": "preferred"}, {})
+    assert rules(fail(history)) == expected
+
+
+@pytest.mark.parametrize(("minimum", "expected"), [("4", []), ("3", LASTING)])
+def test_too_few_replicas_explain_a_refusal(minimum: str, expected: list[str]) -> None:
+    assert rules(fail(started({"configs": {"min.insync.replicas": minimum}}))) == expected
+
+
+@pytest.mark.parametrize(("key", "expected"), [("orders-2", []), ("other-0", []), ("orders-1", LASTING)])
+def test_only_a_partition_that_was_created_must_be_known(key: str, expected: list[str]) -> None:
+    assert rules(fail(started(), error="UNKNOWN_TOPIC_OR_PARTITION", key=key)) == expected
+
+
+@pytest.mark.parametrize(("topic", "expected"), [("orders", []), ("other", LASTING)])
+def test_a_deletion_explains_the_failures_of_its_topic(topic: str, expected: list[str]) -> None:
+    history = started()
+    history.ask("delete-topic", topic, {}, {})
+    assert rules(fail(history, error="TIMED_OUT")) == expected
+
+
+@pytest.mark.parametrize(("end", "expected"), [(None, []), ("abort", LASTING)])
+def test_an_open_transaction_explains_unstable_offsets(end: str | None, expected: list[str]) -> None:
+    history = started()
+    done = {"sends": [], "offsets": {KEY: 3}, "end": end}
+    history.ask("txn", "app", {"group": "g"}, done, process=1, type_=FAIL, error="ABORTED")
+    for _ in range(6):
+        history.ask("fetch-offsets", "g", {"partitions": [KEY]}, {}, type_=FAIL, error="UNSTABLE_OFFSET_COMMIT")
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize(
+    ("error", "expected"),
+    [("KafkaException", ["NoSpuriousFatalError"]), ("LogTruncationException", []), ("FENCED_INSTANCE_ID", [])],
+)
+def test_a_fatal_exception_needs_a_documented_cause_even_during_a_fault(error: str, expected: list[str]) -> None:
+    history = started()
+    history.recorder.fault(history.now_us, "pause", 2, {"nodes": [2], "duration_us": 9_000_000})
+    history.ask("poll", None, {"group": "g"}, {}, type_=FAIL, error=error)
+    assert rules(history) == expected

@@ -1,0 +1,135 @@
+"""Mistakes of servers that suffer no fault. Only the clients' events show them, and each run is VALID without them."""
+
+from typing import Any
+
+import pytest
+from source_edits import Edit, returns
+
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.simulation.schedules.bug_reproductions import scenario_from_data
+
+pytestmark = pytest.mark.slow
+Data = dict[str, Any]
+ORDERS = {"topic": "orders", "partition": 0}
+WRITE = {"f": "produce", **ORDERS, "count": 1, "acks": -1, "idempotent": False}
+POLL = {"f": "poll", "group": "billing", "topics": ["orders"]}
+ACL = {"key": "topic:orders", "principal": "User:*", "operation": "ALL", "permission": "ALLOW"}
+DENY = {**ACL, "principal": "User:client2", "operation": "WRITE", "permission": "DENY"}
+
+
+def at(time_ms: int, operation: Data, client: int = 0, times: int = 1, every_ms: int = 400, **fields: Any) -> Data:
+    repeated = {"times": times, "every": f"{every_ms}ms"} if times > 1 else {}
+    return {"at": f"{time_ms}ms", "client": client, **operation, **repeated, **fields}
+
+
+def created(topic: str) -> Data:
+    size = {"partitions": -1, "replication_factor": -1, "assignments": [[1, 2, 3]]}
+    return at(500, {"f": "create-topic", "key": topic, **size, "configs": {}, "retry": True})
+
+
+def moved(partition: str) -> list[Data]:
+    return [
+        at(3000, {"f": "reassign", "key": partition, "replicas": [2, 1, 3]}, 1),
+        at(3200, {"f": "elect-leader", "key": partition, "election_type": "preferred"}, 1),
+    ]
+
+
+def commit(offset: int) -> Data:
+    return {"f": "commit-offsets", "group": "billing", "offsets": [["orders", 0, offset]]}
+
+
+REFUSES = Edit(
+    "broker.produce_requests:ProduceRequests._refusal",
+    "",
+    "if partition and partition.leader_epoch and partition._node.now_us < 8_000_000: return errors.NOT_ENOUGH_REPLICAS",
+)
+SKIPS = Edit(
+    "broker.consumer_requests:ConsumerRequests.read_after_wait",
+    "return partition.fetch(request, False)",
+    "read = partition.fetch(request, False); read.batches = read.batches[-1:]; return read",
+)
+BATCHES = at(3000, {**WRITE, "idempotent": True, "batches": 4}, times=5)
+REWINDS = returns("client.read_epochs:ReadEpochs.apply_validation", "self._checked.update({tp: leader_epoch}) or 2")
+KEEPS_DECISIONS = Edit("broker.authorizer:Authorizer.authorise", "self._acls != image.acls", "not self._decisions")
+ALLOWED = at(1000, {"f": "create-acl", **ACL})
+CASES: dict[str, tuple[str, Edit, list[Data]]] = {
+    "a new leader refuses writes": ("NoLastingFailure", REFUSES, [at(1000, WRITE, times=22), *moved("orders-0")]),
+    "a new leader refuses a producer that retries": (
+        "NoLastingFailure",
+        REFUSES,
+        [at(1000, WRITE, times=22, idempotent=True), *moved("orders-0")],
+    ),
+    "a valid group id is refused": (
+        "NoLastingFailure",
+        Edit(
+            "broker.groups.offsets:GroupOffsets.handle_offset_commit",
+            "",
+            "return reply.send(OffsetCommitResponse(errors.INVALID_GROUP_ID))",
+        ),
+        [at(2000, commit(3), times=14)],
+    ),
+    "a fetch skips records": ("CommittedOffsetReadable", SKIPS, [at(1000, POLL, 1, 120, 50), BATCHES]),
+    "a fetch skips records of a member with a listener": (
+        "PollContinuesAtPosition",
+        SKIPS,
+        [at(1000, POLL, 1, 120, 50, protocol="classic"), BATCHES],
+    ),
+    "an election rewinds a consumer": (
+        "PollContinuesAtPosition",
+        REWINDS,
+        [at(1000, WRITE, times=15), at(1000, POLL, 2, 40, 200, protocol="classic"), *moved("orders-0")],
+    ),
+    "a new leader returns no records": (
+        "NoLastingFailure",
+        Edit(
+            "client.consumer:Consumer.take_records", "", "if 3_200_000 < self._client.now_us < 8_000_000: return None"
+        ),
+        [at(1000, WRITE, times=15), at(1000, POLL, 2, 45, 200), *moved("orders-0")],
+    ),
+    "a former coordinator keeps answering": (
+        "CommittedOffsetReadable",
+        returns("broker.groups.loader:GroupLoader.on_resign", None),
+        [
+            created("__consumer_offsets"),
+            at(2000, commit(3)),
+            at(2500, {"f": "fetch-offsets", "group": "billing", "partitions": ["orders-0"]}, 2, 15),
+            *moved("__consumer_offsets-0"),
+            at(4500, commit(7), 3),
+        ],
+    ),
+    "the earliest offset is too high": (
+        "LatestOffsetCommitted",
+        Edit("broker.consumer_requests:ConsumerRequests.offset_for", "None, log.start_offset,", "None, 1,"),
+        [at(1000, WRITE, times=3), at(3000, {"f": "list-offsets", **ORDERS, "timestamp": "earliest"})],
+    ),
+    "a denial has no effect": (
+        "DenialEnforced",
+        KEEPS_DECISIONS,
+        [ALLOWED, at(2000, WRITE, 2, 10), at(3000, {"f": "create-acl", **DENY})],
+    ),
+    "a deleted denial stays": (
+        "NoFalseRefusal",
+        KEEPS_DECISIONS,
+        [ALLOWED, at(1001, {"f": "create-acl", **DENY}), at(2000, WRITE, 2, 15), at(3000, {"f": "delete-acl", **DENY})],
+    ),
+}
+
+
+def broken(result: RunResult) -> set[str]:
+    """Return the rules that the checkers of the specification have found broken."""
+    own = ("kept-offsets", "kept-logs", "kept-metadata", "access", "failures")
+    return {violation.rule for one in result.results if one.checker in own for violation in one.violations}
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.parametrize("name", CASES)
+def test_only_the_mistake_breaks_the_rule(name: str, mode: str) -> None:
+    rule, mistake, operations = CASES[name]
+    workload = [created("orders"), *operations, at(11_000, {"f": "final-read", **ORDERS})]
+    properties = {"offsets.topic.num.partitions": "1"}
+    data = {"mode": mode, "duration": "10s", "faults": [], "properties": properties, "workload": workload}
+    spec = scenario_from_data({**data, "shape": {"brokers": 3, "clients": 4}}, [], "the test")
+    assert [violation for result in run(spec).results for violation in result.violations] == []
+    with mistake.applied():
+        assert rule in broken(run(spec))
